@@ -53,17 +53,17 @@ static void store(void *ctx, const struct kap_replog_store *op)
 
 static void encode(void *ctx, const struct kap_replog_event *e, struct kap_buf *ret)
 {
-    kap_event_encode(e->form, ret);
+    kap_event_encode(e->decoded, ret);
 }
 
 static void *take(void *ctx, const struct kap_replog_event *e, struct kap_replog_handlers *ret)
 {
     struct bench *b = ctx;
-    struct kap_event *ev = e->form;
+    struct kap_event *ev = e->decoded;
     struct kap_decision decision = { 0 };
-    ev->packed = e->blob;
+    ev->encoded = e->encoded;
     kap_topics_apply(b->topics, ev, 0, &decision);
-    ev->packed = KAP_STR("");
+    ev->encoded = KAP_STR("");
     kap_decision_done(&decision);
     kap_replog_add_handler(ret, KAP_STR("pager"));
     return ev;
@@ -113,7 +113,7 @@ static void submit(struct kap_replog *d, int64_t i)
                                         .id = ev->id,
                                         .time_ns = i,
                                         .level = KAP_LEVEL_CRITICAL,
-                                        .form = ev };
+                                        .decoded = ev };
     if (kap_replog_submit(d, &e, &err) != KAP_OK)
         fail(err.msg);
 }
@@ -137,7 +137,7 @@ static void state_changes(const char *folder)
                                       .notice = notice,
                                       .ctx = &b };
     struct kap_replog *d = kap_replog_new(&config, &io);
-    kap_replog_members(d, NULL, 0);
+    kap_replog_set_members(d, NULL, 0);
     const double start = now_s(), cpu = cpu_s();
     for (int64_t i = 0; i < CHANGES; i++)
         submit(d, i);

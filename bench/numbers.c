@@ -88,7 +88,7 @@ int main(int argc, char **argv)
             return 1;
         }
         for (int i = 0; i < VALUES; i++) {
-            struct kap_line_room room;
+            struct kap_line_field_buf room;
             struct kap_point p;
             kap_line_batch_point(&batch, (size_t)i, &room, &p);
             const double want = strtod(text[i], NULL), got = p.fields[0].v.f;

@@ -69,7 +69,7 @@ static void bench_parse(const struct kap_buf *bodies, size_t nbodies, int64_t wa
             if (r || discard)
                 continue;
             for (size_t k = 0; k < b.n; k++) { /* once */
-                struct kap_line_room room;
+                struct kap_line_field_buf room;
                 struct kap_point p;
                 kap_line_batch_point(&b, k, &room, &p);
                 want -= kap_point_field(&p, aux)->i;
@@ -186,7 +186,7 @@ static void bench_samples(const struct kap_buf *body, int rounds, bool remote, c
     const struct kap_source source = { kap_sym_c("db"), kap_sym_c("rp"), 0 };
     const struct kap_line_options opts = { .unit_ns = 1000000 };
     struct kap_line_batch b = { 0 };
-    struct kap_line_room room;
+    struct kap_line_field_buf room;
     struct kap_point last = { 0 };
     struct kap_error err;
     const double start = now_s(CLOCK_THREAD_CPUTIME_ID);

@@ -156,7 +156,7 @@ int main(int argc, char **argv)
     struct kap_services services = kap_services_none;
     services.clock = &kap_clock_system;
     services.influxdb_write = take_lines;
-    struct kap_definitions *definitions = kap_definitions_memory();
+    struct kap_definitions *definitions = kap_definitions_memory_new();
     struct kap_engine *engine;
     struct kap_tasks *tasks;
     struct kap_replays *replays;

@@ -7,15 +7,16 @@
 
 #include <stdio.h>
 
-static const char *text_of(const json_t *v)
+static const char *get_text(const json_t *v)
 {
     return json_is_string(v) ? json_string_value(v) : "";
 }
 
-static void format_crashes(const json_t *answer, struct kap_buf *out)
+static void format_crashes(const json_t *response, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Time" }, { "Host" }, { "Version" }, { "Work" }, { "Cause" } };
-    const json_t *crashes = json_object_get(answer, "crashes"), *quarantined = json_object_get(answer, "quarantined");
+    const json_t *crashes = json_object_get(response, "crashes"),
+                 *quarantined = json_object_get(response, "quarantined");
     if (json_array_size(crashes) == 0) {
         kap_buf_adds(out, "No member has crashed.\n");
         return;
@@ -23,24 +24,24 @@ static void format_crashes(const json_t *answer, struct kap_buf *out)
     struct kap_text_table *table = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < json_array_size(crashes); i++) {
         const json_t *crash = json_array_get(crashes, i);
-        kap_text_table_row(table, (const char *[]){ text_of(json_object_get(crash, "time")),
-                                                    text_of(json_object_get(crash, "host")),
-                                                    text_of(json_object_get(crash, "version")),
-                                                    text_of(json_array_get(json_object_get(crash, "work"), 0)),
-                                                    text_of(json_object_get(crash, "cause")) });
+        kap_text_table_add_row(table, (const char *[]){ get_text(json_object_get(crash, "time")),
+                                                        get_text(json_object_get(crash, "host")),
+                                                        get_text(json_object_get(crash, "version")),
+                                                        get_text(json_array_get(json_object_get(crash, "work"), 0)),
+                                                        get_text(json_object_get(crash, "cause")) });
     }
     kap_text_table_print(table, out);
     kap_text_table_free(table);
     kap_buf_adds(out, json_array_size(quarantined) ? "\nQuarantined:\n" : "\nNothing is quarantined.\n");
     for (size_t i = 0; i < json_array_size(quarantined); i++)
-        kap_buf_addf(out, "  %s\n", text_of(json_array_get(quarantined, i)));
+        kap_buf_addf(out, "  %s\n", get_text(json_array_get(quarantined, i)));
 }
 
 enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err)
 {
-    json_t *answer = NULL;
-    KAP_TRY(kap_client_json(c, "GET", "/crashes", NULL, &answer, err));
-    return ctl_show(answer, format_crashes, err);
+    json_t *response = NULL;
+    KAP_TRY(kap_client_call_json(c, "GET", "/crashes", NULL, &response, err));
+    return ctl_show(response, format_crashes, err);
 }
 
 enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err)
@@ -48,9 +49,9 @@ enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct k
     json_t *body = json_pack("{s:s}", "work", work);
     if (!body)
         return kap_fail(err, KAP_EINVAL, "the name is not UTF-8; see crash list");
-    const enum kap_status st = kap_client_json(c, "POST", "/crashes/retry", body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/crashes/retry", body, NULL, err);
     json_decref(body);
     if (st == KAP_OK && kap_work_name_is(work, KAP_WORK_FILE))
         fputs("The server uses the file again at its next start.\n", stderr);
-    return st == KAP_OK ? ctl_done(err) : st;
+    return st == KAP_OK ? ctl_print_success(err) : st;
 }

@@ -5,9 +5,9 @@
 #include "client/http.h"
 
 /* Prints an answer as JSON (-json), or for people. `answer` is given away. */
-enum kap_status ctl_show(json_t *answer, void (*format)(const json_t *answer, struct kap_buf *out),
+enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, struct kap_buf *out),
                          struct kap_error *err);
-enum kap_status ctl_done(struct kap_error *err); /* nothing to say but that it worked */
+enum kap_status ctl_print_success(struct kap_error *err); /* nothing to say but that it worked */
 
 /* crash.c */
 enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err);

@@ -15,7 +15,7 @@
 #include <time.h>
 
 enum { EXIT_DEGRADED = 5 };
-#define ROTATION_NS (60 * KAP_S)
+#define ROTATION_WAIT_NS (60 * KAP_S)
 
 static const char usage_text[] = "Usage: kapacitor-ctl [options] COMMAND [arguments]\n"
                                  "\n"
@@ -34,7 +34,7 @@ static const char exit_codes[] = "\nExit codes:\n\n"
 /* What the help of one noun says besides its commands. */
 static const struct {
     const char *noun, *text;
-} about[] = {
+} noun_help[] = {
     { "queue",
       "Points for an unavailable InfluxDB are queued on disk and sent, in order, when it responds again: an\n"
       "outage needs no command. The states of queue list:\n"
@@ -73,75 +73,76 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-static enum kap_status print(const struct kap_buf *text, struct kap_error *err)
+static enum kap_status print_text(const struct kap_buf *text, struct kap_error *err)
 {
     return kap_program_print(text) ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write to standard output");
 }
 
-enum kap_status ctl_show(json_t *answer, void (*format)(const json_t *answer, struct kap_buf *out),
+enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, struct kap_buf *out),
                          struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     if (as_json) {
-        char *text = json_dumps(answer ? answer : json_null(), JSON_INDENT(2) | JSON_ENCODE_ANY);
+        char *text = json_dumps(response ? response : json_null(), JSON_INDENT(2) | JSON_ENCODE_ANY);
         kap_buf_adds(&out, text ? text : "null");
         kap_buf_addc(&out, '\n');
         free(text);
     } else {
-        format(answer, &out);
+        format(response, &out);
     }
-    json_decref(answer);
-    return print(&out, err);
+    json_decref(response);
+    return print_text(&out, err);
 }
 
-static enum kap_status get(struct kap_client *c, const char *path, void (*format)(const json_t *, struct kap_buf *),
-                           struct kap_error *err)
+static enum kap_status get_and_show(struct kap_client *c, const char *path,
+                                    void (*format)(const json_t *, struct kap_buf *), struct kap_error *err)
 {
-    json_t *answer = NULL;
-    KAP_TRY(kap_client_json(c, "GET", path, NULL, &answer, err));
-    return ctl_show(answer, format, err);
+    json_t *response = NULL;
+    KAP_TRY(kap_client_call_json(c, "GET", path, NULL, &response, err));
+    return ctl_show(response, format, err);
 }
 
-enum kap_status ctl_done(struct kap_error *err)
+enum kap_status ctl_print_success(struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_buf_adds(&out, as_json ? "{}\n" : "");
-    return print(&out, err);
+    return print_text(&out, err);
 }
 
 static enum kap_status member_list(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    return get(c, "/cluster", kap_format_members, err);
+    return get_and_show(c, "/cluster", kap_format_members, err);
 }
 
 static enum kap_status member_remove(struct kap_client *c, const char *name, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, id = { 0 };
     json_t *removed = NULL;
-    const enum kap_status st = kap_client_member(c, name, &id, err);
+    const enum kap_status st = kap_client_resolve_member(c, name, &id, err);
     if (st != KAP_OK && st != KAP_ENOTFOUND) /* what is not listed the server refuses */
         return st;
     kap_buf_adds(&path, "/cluster/members/");
     kap_client_escape(&path, id.n ? id.p : name);
     kap_buf_adds(&path, "?report=true");
-    KAP_TRY(kap_client_json(c, "DELETE", path.p, NULL, &removed, err));
-    return removed ? ctl_show(removed, kap_format_removed, err) : ctl_done(err); /* an older server says nothing */
+    KAP_TRY(kap_client_call_json(c, "DELETE", path.p, NULL, &removed, err));
+    return removed ? ctl_show(removed, kap_format_removed_member, err)
+                   : ctl_print_success(err); /* an older server says nothing */
 }
 
-static bool degraded;
-static enum kap_status status(struct kap_client *c, const char *argument, struct kap_error *err)
+static bool is_degraded;
+static enum kap_status show_status(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    json_t *answer = NULL;
-    KAP_TRY(kap_client_json(c, "GET", "/cluster/status", NULL, &answer, err));
-    const char *health = json_string_value(json_object_get(answer, "health"));
-    degraded = !health || strcmp(health, "ok") != 0;
-    return ctl_show(answer, kap_format_cluster_status, err);
+    json_t *response = NULL;
+    KAP_TRY(kap_client_call_json(c, "GET", "/cluster/status", NULL, &response, err));
+    const char *health = json_string_value(json_object_get(response, "health"));
+    is_degraded = !health || strcmp(health, "ok") != 0;
+    return ctl_show(response, kap_format_cluster_status, err);
 }
 
-static enum kap_status get_one(struct kap_client *c, const char *path, const char *name,
-                               void (*format)(const json_t *, struct kap_buf *), struct kap_error *err)
+static enum kap_status show_placement(struct kap_client *c, const char *path, const char *name,
+                                      void (*format)(const json_t *, struct kap_buf *), struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, path);
@@ -149,39 +150,39 @@ static enum kap_status get_one(struct kap_client *c, const char *path, const cha
         kap_buf_adds(&b, strcmp(path, "/cluster/topics") == 0 ? "?topic=" : "?task=");
         kap_client_escape(&b, name);
     }
-    return get(c, b.p, format, err);
+    return get_and_show(c, b.p, format, err);
 }
 
 static enum kap_status topic_owners(struct kap_client *c, const char *topic, struct kap_error *err)
 {
-    return get_one(c, "/cluster/topics", topic, kap_format_topic_owners, err);
+    return show_placement(c, "/cluster/topics", topic, kap_format_topic_owners, err);
 }
 
 static enum kap_status task_placement(struct kap_client *c, const char *task, struct kap_error *err)
 {
-    return get_one(c, "/cluster/tasks", task, kap_format_task_placement, err);
+    return show_placement(c, "/cluster/tasks", task, kap_format_task_placement, err);
 }
 
 static enum kap_status key_show(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    return get(c, "/cluster/gossip-key", kap_format_gossip_key, err);
+    return get_and_show(c, "/cluster/gossip-key", kap_format_gossip_key, err);
 }
 
 /* Waits until the old key is gone. */
 static enum kap_status key_rotate(struct kap_client *c, const char *argument, struct kap_error *err)
 {
-    const int64_t end = kap_clock_mono(&kap_clock_system) + ROTATION_NS;
+    const int64_t end = kap_clock_mono(&kap_clock_system) + ROTATION_WAIT_NS;
     (void)argument;
     KAP_TRY(kap_client_call(c, "POST", "/cluster/gossip-key/rotate", NULL, NULL, err));
     do {
-        json_t *answer = NULL;
-        KAP_TRY(kap_client_json(c, "GET", "/cluster/status", NULL, &answer, err));
-        const char *stage = json_string_value(json_object_get(answer, "gossip-key-stage"));
+        json_t *response = NULL;
+        KAP_TRY(kap_client_call_json(c, "GET", "/cluster/status", NULL, &response, err));
+        const char *stage = json_string_value(json_object_get(response, "gossip-key-stage"));
         const bool steady = stage && strcmp(stage, "steady") == 0;
-        json_decref(answer);
+        json_decref(response);
         if (steady)
-            return ctl_done(err);
+            return ctl_print_success(err);
         nanosleep(&(struct timespec){ .tv_nsec = 100 * KAP_MS }, NULL);
     } while (kap_clock_mono(&kap_clock_system) < end);
     return kap_fail(err, KAP_ETIMEOUT,
@@ -191,22 +192,23 @@ static enum kap_status key_rotate(struct kap_client *c, const char *argument, st
 static enum kap_status forwarding_list(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    return get(c, "/cluster/databases", kap_format_databases, err);
+    return get_and_show(c, "/cluster/databases", kap_format_databases, err);
 }
 
 /* False also if the tasks cannot be listed. */
 static bool is_database_unused(struct kap_client *c, const char *database)
 {
     struct kap_error ignored;
-    json_t *answer = NULL;
-    bool is_unused = kap_client_json(c, "GET", "/tasks?fields=dbrps&limit=1000000", NULL, &answer, &ignored) == KAP_OK;
-    const json_t *tasks = json_object_get(answer, "tasks");
+    json_t *response = NULL;
+    bool is_unused = kap_client_call_json(c, "GET", "/tasks?fields=dbrps&limit=1000000", NULL, &response, &ignored) ==
+                     KAP_OK;
+    const json_t *tasks = json_object_get(response, "tasks");
     for (size_t i = 0; is_unused && i < json_array_size(tasks); i++) {
         const json_t *dbrps = json_object_get(json_array_get(tasks, i), "dbrps");
         for (size_t k = 0; is_unused && k < json_array_size(dbrps); k++)
             is_unused = !kap_str_is(kap_json_get_str(json_array_get(dbrps, k), "db"), database);
     }
-    json_decref(answer);
+    json_decref(response);
     return is_unused;
 }
 
@@ -217,9 +219,9 @@ static enum kap_status set_database(struct kap_client *c, const char *database, 
     json_t *body = json_pack("{s:s, s:o}", "name", database, key, value);
     if (body == NULL)
         return kap_fail(err, KAP_EINVAL, "the name is not valid UTF-8");
-    const enum kap_status st = kap_client_json(c, "POST", "/cluster/databases", body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/cluster/databases", body, NULL, err);
     json_decref(body);
-    return st == KAP_OK ? ctl_done(err) : st;
+    return st == KAP_OK ? ctl_print_success(err) : st;
 }
 
 static enum kap_status forwarding_on(struct kap_client *c, const char *database, struct kap_error *err)
@@ -235,7 +237,7 @@ static enum kap_status forwarding_off(struct kap_client *c, const char *database
 static enum kap_status list_equal_points(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    return get(c, "/cluster/databases", kap_format_equal_points, err);
+    return get_and_show(c, "/cluster/databases", kap_format_equal_points, err);
 }
 
 static enum kap_status set_equal_points(struct kap_client *c, const char *database, const char *rule,
@@ -267,8 +269,8 @@ static const struct command {
     const char *noun, *verb; /* verb NULL: the noun alone */
     enum kap_status (*run)(struct kap_client *c, const char *argument, struct kap_error *err);
     const char *argument; /* NULL: takes none; else what is missing when there is none */
-    bool optional;
-    const char *form, *doc; /* of the argument; a second line of `doc` is indented */
+    bool is_argument_optional;
+    const char *placeholder, *doc; /* of the argument; a second line of `doc` is indented */
 } commands[] = {
     { "member", "list", member_list, NULL, false, "", "show the cluster and its members" },
     { "member", "add", ctl_member_add, "the RPC address of one member (host:port)", false, "RPC-ADDRESS",
@@ -279,7 +281,7 @@ static const struct command {
       "MEMBER",
       "remove a member, named by its ID, an address or its host; it becomes a cluster of\nits own, with its tasks "
       "disabled" },
-    { "status", NULL, status, NULL, false, "", "show the health of the cluster and its problems" },
+    { "status", NULL, show_status, NULL, false, "", "show the health of the cluster and its problems" },
     { "crash", "list", ctl_crash_list, NULL, false, "", "the crashes of all members, and what is quarantined" },
     { "crash", "retry", ctl_crash_retry, "the name of what is quarantined (see crash list)", false, "NAME",
       "try a quarantined task, handler, delivery, definition or file again; for admins" },
@@ -321,8 +323,8 @@ static void add_command(struct kap_buf *out, const struct command *c)
 {
     enum { COLUMN = 27 };
     const size_t start = out->n;
-    kap_buf_addf(out, "  %s%s%s%s%s", c->noun, c->verb ? " " : "", c->verb ? c->verb : "", *c->form ? " " : "",
-                 c->form);
+    kap_buf_addf(out, "  %s%s%s%s%s", c->noun, c->verb ? " " : "", c->verb ? c->verb : "", *c->placeholder ? " " : "",
+                 c->placeholder);
     kap_buf_addf(out, "%*s", COLUMN - (int)(out->n - start), "");
     for (const char *p = c->doc; *p; p++)
         if (*p == '\n')
@@ -333,7 +335,7 @@ static void add_command(struct kap_buf *out, const struct command *c)
 }
 
 /* Flags for one noun begin with it: "With queue: ..". */
-static bool is_for(const struct kap_flag *f, const char *noun)
+static bool is_flag_of_noun(const struct kap_flag *f, const char *noun)
 {
     const struct kap_str with = KAP_STR("With ");
     return !noun || strncmp(f->doc, with.p, with.n) != 0 || strncmp(f->doc + with.n, noun, strlen(noun)) == 0;
@@ -351,12 +353,12 @@ static void print_usage(FILE *to, const char *noun)
             add_command(&b, &commands[i]);
     if (!noun)
         kap_buf_adds(&b, "  help [COMMAND]           this, or more about one: kapacitor-ctl help queue\n  version\n");
-    for (size_t i = 0; noun && i < KAP_COUNT(about); i++)
-        if (strcmp(noun, about[i].noun) == 0)
-            kap_buf_addf(&b, "\n%s", about[i].text);
+    for (size_t i = 0; noun && i < KAP_COUNT(noun_help); i++)
+        if (strcmp(noun, noun_help[i].noun) == 0)
+            kap_buf_addf(&b, "\n%s", noun_help[i].text);
     kap_buf_adds(&b, "\nOptions, before or after the command:\n\n");
     for (size_t i = 0; i + 1 < KAP_COUNT(flags); i++)
-        if (is_for(&flags[i], noun))
+        if (is_flag_of_noun(&flags[i], noun))
             chosen[n++] = flags[i];
     kap_flags_print(chosen, &b);
     if (!noun)
@@ -373,7 +375,7 @@ static const char *find_noun(const char *word)
     return NULL;
 }
 
-static int misused(const char *what, const char *noun)
+static int report_usage_error(const char *what, const char *noun)
 {
     fprintf(stderr, "Error: %s\n\n", what);
     print_usage(stderr, noun);
@@ -381,7 +383,7 @@ static int misused(const char *what, const char *noun)
 }
 
 /* "member needs a command: list, add or remove" */
-static const char *why_not(const char *noun, bool has_verb)
+static const char *describe_verb_error(const char *noun, bool has_verb)
 {
     static char text[256];
     const char *last = NULL;
@@ -409,15 +411,16 @@ static const struct command *find_command(char **words, size_t n, const char **r
             continue;
         if (!c->verb || (n > 1 && strcmp(words[1], c->verb) == 0))
             return c;
-        *ret_why = why_not(c->noun, n > 1);
+        *ret_why = describe_verb_error(c->noun, n > 1);
     }
     return NULL;
 }
 
-static int run(const struct command *command, char **words, size_t n)
+static int run_command(const struct command *command, char **words, size_t n)
 {
-    const size_t own = command->verb ? 2 : 1;
-    if (n > own + (command->argument != NULL) || (n == own && command->argument && !command->optional)) {
+    const size_t ncommand_words = command->verb ? 2 : 1;
+    if (n > ncommand_words + (command->argument != NULL) ||
+        (n == ncommand_words && command->argument && !command->is_argument_optional)) {
         fprintf(stderr, "Error: %s%s%s %s %s\n", command->noun, command->verb ? " " : "",
                 command->verb ? command->verb : "", command->argument ? "needs" : "takes",
                 command->argument ? command->argument : "no arguments");
@@ -426,12 +429,12 @@ static int run(const struct command *command, char **words, size_t n)
     struct kap_client *c;
     struct kap_error err;
     if (kap_program_connect(url, skip_verify, &c, &err) != KAP_OK) {
-        kap_program_failed(&err);
+        kap_program_report_error(&err);
         return KAP_EXIT_CLIENT;
     }
-    const enum kap_status st = command->run(c, n > own ? words[own] : NULL, &err);
+    const enum kap_status st = command->run(c, n > ncommand_words ? words[ncommand_words] : NULL, &err);
     kap_client_free(c);
-    return st != KAP_OK ? kap_program_failed(&err) : degraded ? EXIT_DEGRADED : 0;
+    return st != KAP_OK ? kap_program_report_error(&err) : is_degraded ? EXIT_DEGRADED : 0;
 }
 
 int main(int argc, char **argv)
@@ -446,17 +449,17 @@ int main(int argc, char **argv)
     }
     for (size_t i = 1; i < (size_t)argc;) { /* flags may stand anywhere */
         if (kap_flags_parse(flags, argv + i, (size_t)argc - i, &used, &err) != KAP_OK)
-            return misused(err.msg, NULL);
+            return report_usage_error(err.msg, NULL);
         i += used;
         if (i < (size_t)argc && n == KAP_COUNT(words))
-            return misused("too many arguments", NULL);
+            return report_usage_error("too many arguments", NULL);
         if (i < (size_t)argc)
             words[n++] = argv[i++];
     }
     const char *why = "must pass a command";
     const struct command *command = n > 0 ? find_command(words, n, &why) : NULL;
     if (command)
-        return run(command, words, n);
+        return run_command(command, words, n);
     if (n > 0 && (strcmp(words[0], "help") == 0 || (n > 1 && strcmp(words[1], "help") == 0 && find_noun(words[0])))) {
         print_usage(stdout, find_noun(strcmp(words[0], "help") == 0 && n > 1 ? words[1] : words[0]));
         return 0;
@@ -465,5 +468,5 @@ int main(int argc, char **argv)
         printf("kapacitor-ctl %s\n", KAP_VERSION);
         return 0;
     }
-    return misused(why, n > 0 ? find_noun(words[0]) : NULL);
+    return report_usage_error(why, n > 0 ? find_noun(words[0]) : NULL);
 }

@@ -19,10 +19,11 @@ static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     ret[0] = '\0';
     if (path && strcmp(path, "-") == 0)
-        return kap_program_ask("Join token: ", ret, TOKEN_BYTES) ? KAP_OK
-                                                                 : kap_fail(err, KAP_EINVAL, "no join token was given");
+        return kap_program_read_secret("Join token: ", ret, TOKEN_BYTES)
+                   ? KAP_OK
+                   : kap_fail(err, KAP_EINVAL, "no join token was given");
     if (path)
-        KAP_TRY(kap_program_read(path, &file, err));
+        KAP_TRY(kap_program_read_file(path, &file, err));
     const struct kap_str token = kap_str_trim(path ? kap_buf_str(&file) : kap_str(variable));
     if (path && token.n == 0)
         return kap_fail(err, KAP_EINVAL, "%s is empty", path);
@@ -32,8 +33,8 @@ static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status add(struct kap_client *c, const char *address, const char *token, json_t **ret,
-                           struct kap_error *err)
+static enum kap_status request_add(struct kap_client *c, const char *address, const char *token, json_t **ret,
+                                   struct kap_error *err)
 {
     const char *fingerprint = ctl_member_flags.fingerprint;
     json_t *body = json_pack("{s:s, s:s}", "rpc-address", address, "fingerprint", fingerprint ? fingerprint : "");
@@ -43,7 +44,7 @@ static enum kap_status add(struct kap_client *c, const char *address, const char
     }
     if (!body)
         return kap_fail(err, KAP_EINVAL, "the address is not valid UTF-8");
-    const enum kap_status st = kap_client_json(c, "POST", "/cluster/members", body, ret, err);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/cluster/members", body, ret, err);
     json_decref(body);
     return st;
 }
@@ -53,26 +54,26 @@ enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct
     char token[TOKEN_BYTES];
     json_t *added = NULL;
     KAP_TRY(read_token(token, err));
-    enum kap_status st = add(c, address, token, &added, err);
+    enum kap_status st = request_add(c, address, token, &added, err);
     if (st != KAP_OK && !token[0] && strstr(err->msg, "join token") && isatty(STDIN_FILENO)) {
         fprintf(stderr, "%s\n", err->msg);
-        if (kap_program_ask("Join token: ", token, sizeof token))
-            st = add(c, address, token, &added, err);
+        if (kap_program_read_secret("Join token: ", token, sizeof token))
+            st = request_add(c, address, token, &added, err);
     }
     explicit_bzero(token, sizeof token);
-    return st == KAP_OK ? ctl_show(added, kap_format_added, err) : st;
+    return st == KAP_OK ? ctl_show(added, kap_format_added_member, err) : st;
 }
 
-static void format_token(const json_t *answer, struct kap_buf *out)
+static void format_token(const json_t *response, struct kap_buf *out)
 {
-    const char *token = json_string_value(json_object_get(answer, "join-token"));
+    const char *token = json_string_value(json_object_get(response, "join-token"));
     kap_buf_addf(out, "%s\n", token ? token : "");
 }
 
 enum kap_status ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
-    json_t *answer = NULL;
-    KAP_TRY(kap_client_json(c, "POST", "/cluster/join-token", NULL, &answer, err));
-    return ctl_show(answer, format_token, err);
+    json_t *response = NULL;
+    KAP_TRY(kap_client_call_json(c, "POST", "/cluster/join-token", NULL, &response, err));
+    return ctl_show(response, format_token, err);
 }

@@ -14,7 +14,7 @@
 static struct {
     bool plan, prune, secrets;
     const char *note;
-} given;
+} options;
 
 /* ---- telling ---- */
 
@@ -23,14 +23,14 @@ void apply_report(struct apply_run *r, enum apply_change change, const char *kin
 {
     static const char signs[] = { '+', '~', '-', '?' };
     static const char *const names[] = { "added", "changed", "removed", "left" };
-    r->n[change]++;
+    r->counts[change]++;
     json_array_append_new(r->changes, json_pack("{s:s, s:s, s:s, s:s}", "change", names[change], "kind", kind, "id", id,
                                                 "difference", difference));
     kap_buf_addf(&r->out, "%c %s %s%s\n%s", signs[change], kind, id,
-                 change == APPLY_LEFT ? ": is not in the directory and stays" : "", difference);
+                 change == APPLY_KEPT ? ": is not in the directory and stays" : "", difference);
 }
 
-void apply_failed(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message)
+void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message)
 {
     r->failed++;
     json_array_append_new(r->errors, json_pack("{s:s, s:s, s:s, s:s}", "kind", kind, "id", id, "path", path ? path : "",
@@ -41,46 +41,48 @@ void apply_failed(struct apply_run *r, const char *kind, const char *id, const c
         fprintf(stderr, "! %s %s: %s\n", kind, id, message);
 }
 
-static void report(struct apply_run *r, enum apply_change change, const struct definition *d, const char *difference)
+static void report_change(struct apply_run *r, enum apply_change change, const struct definition *d,
+                          const char *difference)
 {
-    apply_report(r, change, definition_names[d->kind].one, d->id, difference);
+    apply_report(r, change, definition_names[d->kind].singular, d->id, difference);
 }
 
 static void report_failure(struct apply_run *r, const struct definition *d, const char *message)
 {
-    apply_failed(r, definition_names[d->kind].one, d->id, d->path, message);
+    apply_report_failure(r, definition_names[d->kind].singular, d->id, d->path, message);
 }
 
 /* A broken script is shown where it is broken. */
-static void report_broken(struct apply_run *r, const struct definition *d, const char *message)
+static void report_script_failure(struct apply_run *r, const struct definition *d, const char *message)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     report_failure(r, d, message);
-    if (d->path && kap_str_has_extension(kap_str(d->path), ".tick") && kap_program_read(d->path, &text, &err) == KAP_OK)
-        kap_command_show_mistake(kap_buf_str(&text), message, d->kind == DEFINITION_TEMPLATE);
+    if (d->path && kap_str_has_extension(kap_str(d->path), ".tick") &&
+        kap_program_read_file(d->path, &text, &err) == KAP_OK)
+        kap_command_show_script_error(kap_buf_str(&text), message, d->kind == DEFINITION_TEMPLATE);
 }
 
 /* ---- changing ---- */
 
 /* "/tasks/ID" of one, and "/tasks" of all. */
-static void paths(const struct definition *d, struct kap_buf *one, struct kap_buf *all)
+static void build_paths(const struct definition *d, struct kap_buf *item, struct kap_buf *collection)
 {
     const char *id = d->id;
-    kap_buf_adds(all, definition_names[d->kind].list);
+    kap_buf_adds(collection, definition_names[d->kind].api_path);
     if (d->kind == DEFINITION_HANDLER) {
         const char *slash = strrchr(d->id, '/');
         KAP_AUTO_FREE char *topic = kap_strndup(d->id, (size_t)(slash - d->id));
-        kap_buf_addc(all, '/');
-        kap_client_escape(all, topic);
-        kap_buf_adds(all, "/handlers");
+        kap_buf_addc(collection, '/');
+        kap_client_escape(collection, topic);
+        kap_buf_adds(collection, "/handlers");
         id = slash + 1;
     }
-    kap_buf_addf(one, "%s/", all->p);
-    kap_client_escape(one, id);
+    kap_buf_addf(item, "%s/", collection->p);
+    kap_client_escape(item, id);
 }
 
-static json_t *body_of(const struct definition *d)
+static json_t *make_request_body(const struct definition *d)
 {
     json_t *body = json_deep_copy(d->body);
     if (d->kind == DEFINITION_HANDLER)
@@ -92,37 +94,37 @@ static json_t *body_of(const struct definition *d)
     return body;
 }
 
-static enum kap_status put(struct kap_client *c, const struct definition *d, const struct definition *had,
-                           const char *file, struct kap_error *err)
+static enum kap_status put_definition(struct kap_client *c, const struct definition *d,
+                                      const struct definition *current, const char *file, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf one = { 0 };
-    KAP_AUTO_BUF struct kap_buf all = { 0 };
-    json_t *body = body_of(d);
+    KAP_AUTO_BUF struct kap_buf item = { 0 };
+    KAP_AUTO_BUF struct kap_buf collection = { 0 };
+    json_t *body = make_request_body(d);
     enum kap_status st;
-    paths(d, &one, &all);
+    build_paths(d, &item, &collection);
     /* it takes up its new definition, what did not change in it keeps its state */
-    if (had && d->kind == DEFINITION_TASK)
+    if (current && d->kind == DEFINITION_TASK)
         json_object_set_new(body, "reload", json_true());
     if (file)
         json_object_set_new(body, "file", json_string(file));
-    if (given.note && d->kind <= DEFINITION_TASK)
-        json_object_set_new(body, "note", json_string(given.note));
+    if (options.note && d->kind <= DEFINITION_TASK)
+        json_object_set_new(body, "note", json_string(options.note));
     if (d->kind == DEFINITION_INHIBITION)
-        st = kap_client_json(c, "PUT", one.p, body, NULL, err);
-    else if (!had || d->kind == DEFINITION_SILENCE)
-        st = kap_client_json(c, "POST", all.p, body, NULL, err);
+        st = kap_client_call_json(c, "PUT", item.p, body, NULL, err);
+    else if (!current || d->kind == DEFINITION_SILENCE)
+        st = kap_client_call_json(c, "POST", collection.p, body, NULL, err);
     else
-        st = kap_client_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", one.p, body, NULL, err);
+        st = kap_client_call_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", item.p, body, NULL, err);
     json_decref(body);
     return st;
 }
 
-static enum kap_status drop(struct kap_client *c, const struct definition *d, struct kap_error *err)
+static enum kap_status delete_definition(struct kap_client *c, const struct definition *d, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf one = { 0 };
-    KAP_AUTO_BUF struct kap_buf all = { 0 };
-    paths(d, &one, &all);
-    return kap_client_call(c, "DELETE", one.p, NULL, NULL, err);
+    KAP_AUTO_BUF struct kap_buf item = { 0 };
+    KAP_AUTO_BUF struct kap_buf collection = { 0 };
+    build_paths(d, &item, &collection);
+    return kap_client_call(c, "DELETE", item.p, NULL, NULL, err);
 }
 
 /* ---- the files of tasks, which the console names ---- */
@@ -133,7 +135,8 @@ static json_t *fetch_task_files(struct kap_client *c)
     json_t *me = NULL, *list, *task;
     struct kap_error err;
     size_t i;
-    const bool has_files = kap_client_json(c, "GET", "/me", NULL, &me, &err) == KAP_OK && json_object_get(me, "login");
+    const bool has_files = kap_client_call_json(c, "GET", "/me", NULL, &me, &err) == KAP_OK &&
+                           json_object_get(me, "login");
     json_decref(me);
     if (!has_files || kap_command_list(c, "/tasks", "tasks", NULL, 0, "&fields=file", &list, &err) != KAP_OK)
         return NULL;
@@ -147,57 +150,57 @@ static json_t *fetch_task_files(struct kap_client *c)
 /* For a task that equals its file, such as after an export. It keeps running. */
 static void store_task_file(struct kap_client *c, const struct definition *d, const char *file)
 {
-    KAP_AUTO_BUF struct kap_buf one = { 0 }, all = { 0 };
+    KAP_AUTO_BUF struct kap_buf item = { 0 }, collection = { 0 };
     struct kap_error err;
     json_t *body = json_pack("{s:s}", "file", file);
-    paths(d, &one, &all);
-    if (kap_client_json(c, "PATCH", one.p, body, NULL, &err) != KAP_OK)
+    build_paths(d, &item, &collection);
+    if (kap_client_call_json(c, "PATCH", item.p, body, NULL, &err) != KAP_OK)
         fprintf(stderr, "%s: warning: the task is not marked as coming from this file: %s\n", d->path, err.msg);
     json_decref(body);
 }
 
 /* ---- apply ---- */
 
-static void apply_one(struct kap_client *c, const struct definition *d, const struct definition *had,
-                      struct apply_run *r)
+static void apply_definition(struct kap_client *c, const struct definition *d, const struct definition *current,
+                             struct apply_run *r)
 {
     struct kap_error err;
-    KAP_AUTO_BUF struct kap_buf why = { 0 };
-    KAP_AUTO_FREE char *file = r->files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
+    KAP_AUTO_BUF struct kap_buf diff = { 0 };
+    KAP_AUTO_FREE char *file = r->task_files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
     if (d->error) {
-        report_broken(r, d, d->error);
-    } else if (d->is_held) {
-        r->unchanged += had != NULL;
-    } else if (had && secrets_compare_definitions(d, had, "      ", &why)) {
+        report_script_failure(r, d, d->error);
+    } else if (d->is_blocked) {
+        r->unchanged += current != NULL;
+    } else if (current && secrets_compare_definitions(d, current, "      ", &diff)) {
         r->unchanged++;
-        if (file && !kap_str_is(kap_json_get_str(r->files, d->id), file))
+        if (file && !kap_str_is(kap_json_get_str(r->task_files, d->id), file))
             store_task_file(c, d, file);
-    } else if (!given.plan && put(c, d, had, file, &err) != KAP_OK) {
-        report_broken(r, d, err.msg);
+    } else if (!options.plan && put_definition(c, d, current, file, &err) != KAP_OK) {
+        report_script_failure(r, d, err.msg);
     } else {
-        report(r, had ? APPLY_CHANGED : APPLY_ADDED, d, why.n ? why.p : "");
+        report_change(r, current ? APPLY_CHANGED : APPLY_ADDED, d, diff.n ? diff.p : "");
     }
 }
 
 /* They come before the tasks and handlers that they are for. The server's silences are added to `had` only if the folder exists. */
-static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *had,
+static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
                            struct apply_run *r)
 {
     struct kap_error err;
-    if (wanted->has_folder[DEFINITION_SILENCE] && definitions_add_silences(c, had, &err) != KAP_OK)
-        apply_failed(r, "silence", "*", NULL, err.msg);
+    if (wanted->has_folder[DEFINITION_SILENCE] && definitions_add_silences(c, current, &err) != KAP_OK)
+        apply_report_failure(r, "silence", "*", NULL, err.msg);
     for (size_t i = 0; i < wanted->n; i++) {
-        const struct definition *d = &wanted->v[i], *old = definitions_find(had, d->kind, d->id);
+        const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
         if (d->kind != DEFINITION_SILENCE)
             continue;
         if (!kap_silence_file_has_expired(d->body))
-            apply_one(c, d, old, r);
-        else if (!old)
+            apply_definition(c, d, on_server, r);
+        else if (!on_server)
             r->unchanged++;
-        else if (!given.plan && drop(c, d, &err) != KAP_OK)
+        else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
             report_failure(r, d, err.msg);
         else
-            report(r, APPLY_REMOVED, d, "      it has expired\n");
+            report_change(r, APPLY_REMOVED, d, "      it has expired\n");
     }
 }
 
@@ -205,7 +208,7 @@ static bool has_failed(const struct apply_run *r, const struct definition *d)
 {
     for (size_t i = 0; i < json_array_size(r->errors); i++) {
         const json_t *error = json_array_get(r->errors, i);
-        if (kap_str_is(kap_json_get_str(error, "kind"), definition_names[d->kind].one) &&
+        if (kap_str_is(kap_json_get_str(error, "kind"), definition_names[d->kind].singular) &&
             kap_str_is(kap_json_get_str(error, "id"), d->id))
             return true;
     }
@@ -219,33 +222,33 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
         return;
-    if (rules_has_generated(d) && rules_have_error(wanted)) /* The refused file may have it. */
+    if (rules_is_generated_task(d) && rules_have_error(wanted)) /* The refused file may have it. */
         return;
-    const bool is_complete = rules_has_generated(d) ? rules_are_complete(wanted)
-                                                    : wanted->has_folder[d->kind] && !wanted->ignored[d->kind];
+    const bool is_complete = rules_is_generated_task(d) ? rules_are_complete(wanted)
+                                                        : wanted->has_folder[d->kind] && !wanted->nested_file[d->kind];
     if (!prune || !is_complete)
-        report(r, APPLY_LEFT, d, "");
-    else if (!given.plan && drop(c, d, &err) != KAP_OK)
+        report_change(r, APPLY_KEPT, d, "");
+    else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
     else
-        report(r, APPLY_REMOVED, d, "");
+        report_change(r, APPLY_REMOVED, d, "");
 }
 
 /* A directory without the folder says nothing about the kind, because many teams keep only their tasks in files. */
 static void apply_missing_on_call(struct kap_client *c, const struct definitions *wanted, enum definition_kind kind,
                                   bool prune, struct apply_run *r)
 {
-    struct definitions had = { 0 };
+    struct definitions current = { 0 };
     struct kap_error err;
-    if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &had, &err) != KAP_OK)
-        apply_failed(r, definition_names[kind].one, "*", NULL, err.msg);
-    for (size_t i = 0; i < had.n; i++)
-        apply_missing(c, wanted, &had.v[i], prune, r);
-    definitions_done(&had);
+    if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &current, &err) != KAP_OK)
+        apply_report_failure(r, definition_names[kind].singular, "*", NULL, err.msg);
+    for (size_t i = 0; i < current.n; i++)
+        apply_missing(c, wanted, &current.v[i], prune, r);
+    definitions_done(&current);
 }
 
 /* May a broken file be the definition that would be deleted as missing? For handlers this cannot be determined. */
-static bool prune_is_safe(const struct definitions *wanted)
+static bool is_pruning_safe(const struct definitions *wanted)
 {
     for (size_t i = 0; i < wanted->n; i++)
         if (wanted->v[i].error && wanted->v[i].kind == DEFINITION_HANDLER)
@@ -253,7 +256,7 @@ static bool prune_is_safe(const struct definitions *wanted)
     return true;
 }
 
-static void warn_of_layout(void *run, const char *path, const char *message)
+static void warn_about_layout(void *run, const char *path, const char *message)
 {
     const struct apply_run *r = run;
     fprintf(stderr, "%s: warning: %s\n", path, message);
@@ -261,42 +264,42 @@ static void warn_of_layout(void *run, const char *path, const char *message)
                           json_pack("{s:s, s:s, s:s}", "kind", "directory", "id", path, "message", message));
 }
 
-static void report_layout(struct apply_run *r, const char *path, const char *message)
+static void report_unread_files(struct apply_run *r, const char *path, const char *message)
 {
-    if (given.prune)
-        apply_failed(r, "directory", path, path, message);
+    if (options.prune)
+        apply_report_failure(r, "directory", path, path, message);
     else
-        warn_of_layout(r, path, message);
+        warn_about_layout(r, path, message);
 }
 
 static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
 {
     struct kap_error err;
     if (definitions_check_layout(dir, &err) != KAP_OK)
-        report_layout(r, dir, err.msg);
-    else if (given.prune && wanted->n == 0)
-        warn_of_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
-    definitions_find_misnamed(dir, warn_of_layout, r);
+        report_unread_files(r, dir, err.msg);
+    else if (options.prune && wanted->n == 0)
+        warn_about_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
+    definitions_find_misnamed(dir, warn_about_layout, r);
     for (size_t i = 0; i < wanted->n; i++)
         if (wanted->v[i].kind == DEFINITION_SILENCE && kap_silence_file_has_expired(wanted->v[i].body))
-            warn_of_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
+            warn_about_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
-        if (wanted->ignored[kind])
-            report_layout(r, wanted->ignored[kind], DEFINITIONS_IN_SUBFOLDER);
-    if (wanted->rules.ignored)
-        report_layout(r, wanted->rules.ignored, DEFINITIONS_IN_SUBFOLDER);
+        if (wanted->nested_file[kind])
+            report_unread_files(r, wanted->nested_file[kind], DEFINITIONS_IN_SUBFOLDER);
+    if (wanted->rules.nested_file)
+        report_unread_files(r, wanted->rules.nested_file, DEFINITIONS_IN_SUBFOLDER);
     for (size_t i = 0; i < json_array_size(wanted->rules.warnings); i++) {
         const json_t *warning = json_array_get(wanted->rules.warnings, i);
-        warn_of_layout(r, kap_json_get_cstr(warning, "place"), kap_json_get_cstr(warning, "message"));
+        warn_about_layout(r, kap_json_get_cstr(warning, "place"), kap_json_get_cstr(warning, "message"));
     }
 }
 
 /* Errors count only in a plan. Otherwise the server reports them when it refuses the change. */
-static void validate(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
+static void validate_definitions(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {
-    json_t *proposal = findings_make_proposal(wanted, given.prune), *finding;
-    if (given.plan)
-        json_object_set(proposal, "configures", r->sections);
+    json_t *proposal = findings_make_proposal(wanted, options.prune), *finding;
+    if (options.plan)
+        json_object_set(proposal, "configures", r->changed_sections);
     json_t *findings = findings_fetch(c, proposal);
     rules_shorten_findings(wanted, findings);
     size_t i;
@@ -307,11 +310,11 @@ static void validate(struct kap_client *c, const struct definitions *wanted, str
         if (!finding_is_error(finding)) {
             finding_print(finding, d ? d->path : NULL, "warning");
             json_array_append(r->warnings, finding);
-        } else if (given.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
+        } else if (options.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
             d->error = kap_strdup(message);
-        } else if (given.plan) {
-            apply_failed(r, kap_json_get_cstr(finding, "kind"), kap_json_get_cstr(finding, "id"), d ? d->path : NULL,
-                         message);
+        } else if (options.plan) {
+            apply_report_failure(r, kap_json_get_cstr(finding, "kind"), kap_json_get_cstr(finding, "id"),
+                                 d ? d->path : NULL, message);
         }
     }
     json_decref(findings);
@@ -319,10 +322,10 @@ static void validate(struct kap_client *c, const struct definitions *wanted, str
 }
 
 /* The server would accept invalid PromQL in place of a rule that works. */
-static void check_expressions(struct kap_client *c, const struct definitions *wanted, const struct definitions *had,
+static void check_expressions(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                               struct apply_run *r)
 {
-    json_t *findings = rules_check_expressions(c, wanted, had), *finding;
+    json_t *findings = rules_check_expressions(c, wanted, current), *finding;
     size_t i;
     json_array_foreach(findings, i, finding)
     {
@@ -337,42 +340,43 @@ static void check_expressions(struct kap_client *c, const struct definitions *wa
     json_decref(findings);
 }
 
-static int finish_json(const struct apply_run *r)
+static int print_json_report(const struct apply_run *r)
 {
-    const bool changes = r->n[APPLY_ADDED] + r->n[APPLY_CHANGED] + r->n[APPLY_REMOVED] > 0;
-    return kap_command_print_json(json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O}", "plan", given.plan,
-                                            "changed", changes, "added", (json_int_t)r->n[APPLY_ADDED], "updated",
-                                            (json_int_t)r->n[APPLY_CHANGED], "removed", (json_int_t)r->n[APPLY_REMOVED],
-                                            "unchanged", (json_int_t)r->unchanged, "failed", (json_int_t)r->failed,
-                                            "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
+    const bool changes = r->counts[APPLY_ADDED] + r->counts[APPLY_CHANGED] + r->counts[APPLY_REMOVED] > 0;
+    return kap_command_print_json(
+        json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O}", "plan", options.plan, "changed", changes,
+                  "added", (json_int_t)r->counts[APPLY_ADDED], "updated", (json_int_t)r->counts[APPLY_CHANGED],
+                  "removed", (json_int_t)r->counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed",
+                  (json_int_t)r->failed, "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
 }
 
-static int finish(struct apply_run *r)
+static int finish_run(struct apply_run *r)
 {
-    const char *form = given.plan ? "to be " : "";
-    kap_buf_addf(&r->out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n", r->n[APPLY_ADDED],
-                 form, r->n[APPLY_CHANGED], form, r->n[APPLY_REMOVED], form, r->unchanged, r->failed);
-    if (r->n[APPLY_LEFT] > 0 && !given.prune)
+    const char *tense = options.plan ? "to be " : "";
+    kap_buf_addf(&r->out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n",
+                 r->counts[APPLY_ADDED], tense, r->counts[APPLY_CHANGED], tense, r->counts[APPLY_REMOVED], tense,
+                 r->unchanged, r->failed);
+    if (r->counts[APPLY_KEPT] > 0 && !options.prune)
         kap_buf_addf(&r->out, "%zu not in the directory: -prune removes them, if their folder exists\n",
-                     r->n[APPLY_LEFT]);
-    const int code = kap_command_json ? finish_json(r) : kap_command_print(&r->out);
+                     r->counts[APPLY_KEPT]);
+    const int code = kap_command_json ? print_json_report(r) : kap_command_print(&r->out);
     kap_buf_done(&r->out);
     json_decref(r->changes);
     json_decref(r->errors);
     json_decref(r->warnings);
-    json_decref(r->files);
-    json_decref(r->sections);
+    json_decref(r->task_files);
+    json_decref(r->changed_sections);
     return r->failed > 0 ? KAP_EXIT_FAILED : code;
 }
 
-const char *apply_take_directory(const struct kap_command *self, char **args, size_t n, int *code)
+const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code)
 {
     struct kap_error err;
     size_t used = 0;
     const char *dir = n > 0 && args[0][0] != '-' ? args[0] : NULL;
     const size_t skip = dir ? 1 : 0;
     if (kap_flags_parse(self->flags, args + skip, n - skip, &used, &err) != KAP_OK) {
-        *code = kap_command_misused(self, err.msg);
+        *code = kap_command_usage_error(self, err.msg);
         return NULL;
     }
     used += skip;
@@ -380,63 +384,63 @@ const char *apply_take_directory(const struct kap_command *self, char **args, si
         dir = args[used++];
     if (dir && used == n)
         return dir;
-    *code = kap_command_misused(self, dir ? "Only one directory can be given." : "Must provide a directory.");
+    *code = kap_command_usage_error(self, dir ? "Only one directory can be given." : "Must provide a directory.");
     return NULL;
 }
 
-static int apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
-    const char *dir = apply_take_directory(self, args, n, &code);
+    const char *dir = apply_parse_arguments(self, args, n, &code);
     if (!dir)
         return code;
-    struct definitions wanted, had;
+    struct definitions wanted, current;
     struct kap_error err;
     if (definitions_read(dir, &wanted, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    if (definitions_fetch(c, &had, &err) != KAP_OK) {
+        return kap_program_report_error(&err);
+    if (definitions_fetch(c, &current, &err) != KAP_OK) {
         definitions_done(&wanted);
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     }
-    struct apply_run r = { .plan = given.plan,
-                           .secrets = given.secrets,
+    struct apply_run r = { .is_plan = options.plan,
+                           .rewrites_secrets = options.secrets,
                            .changes = json_array(),
                            .errors = json_array(),
                            .warnings = json_array(),
-                           .files = given.plan ? NULL : fetch_task_files(c),
-                           .sections = json_array() };
+                           .task_files = options.plan ? NULL : fetch_task_files(c),
+                           .changed_sections = json_array() };
     secrets_resolve_all(&wanted);
     apply_access(c, dir, &r); /* tasks may need the configuration */
     check_layout(dir, &wanted, &r);
-    validate(c, &wanted, &r);
-    check_expressions(c, &wanted, &had, &r);
-    apply_silences(c, &wanted, &had, &r);
+    validate_definitions(c, &wanted, &r);
+    check_expressions(c, &wanted, &current, &r);
+    apply_silences(c, &wanted, &current, &r);
     for (size_t i = 0; i < wanted.n; i++) /* A new handler is sent the open alerts that are not inhibited. */
         if (wanted.v[i].kind == DEFINITION_INHIBITION)
-            apply_one(c, &wanted.v[i], definitions_find(&had, DEFINITION_INHIBITION, wanted.v[i].id), &r);
+            apply_definition(c, &wanted.v[i], definitions_find(&current, DEFINITION_INHIBITION, wanted.v[i].id), &r);
     for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {
         const struct definition *d = &wanted.v[i];
-        apply_one(c, d, definitions_find(&had, d->kind, d->id), &r);
+        apply_definition(c, d, definitions_find(&current, d->kind, d->id), &r);
     }
-    const bool safe = prune_is_safe(&wanted);
-    if (given.prune && !safe)
+    const bool safe = is_pruning_safe(&wanted);
+    if (options.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     /* Tasks are removed before their templates, and schedules before the people that they name. */
-    for (size_t i = had.n; i-- > 0;)
-        apply_missing(c, &wanted, &had.v[i], given.prune && safe, &r);
-    apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, given.prune && safe, &r);
-    apply_missing_on_call(c, &wanted, DEFINITION_PERSON, given.prune && safe, &r);
+    for (size_t i = current.n; i-- > 0;)
+        apply_missing(c, &wanted, &current.v[i], options.prune && safe, &r);
+    apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, options.prune && safe, &r);
+    apply_missing_on_call(c, &wanted, DEFINITION_PERSON, options.prune && safe, &r);
     definitions_done(&wanted);
-    definitions_done(&had);
-    return finish(&r);
+    definitions_done(&current);
+    return finish_run(&r);
 }
 
 static const struct kap_flag apply_flags[] = {
-    { KAP_FLAG_BOOL, "plan", &given.plan, "Show what would change and change nothing." },
-    { KAP_FLAG_STRING, "note", &given.note, "The reason for the changes; `kapacitor versions` shows it." },
-    { KAP_FLAG_BOOL, "prune", &given.prune,
+    { KAP_FLAG_BOOL, "plan", &options.plan, "Show what would change and change nothing." },
+    { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor versions` shows it." },
+    { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
-    { KAP_FLAG_BOOL, "secrets", &given.secrets,
+    { KAP_FLAG_BOOL, "secrets", &options.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,
     { 0 },
@@ -444,6 +448,6 @@ static const struct kap_flag apply_flags[] = {
 
 const struct kap_command kap_apply_commands[] = {
     { "apply", "Apply a directory of tasks, templates, handlers, users, schedules and configuration to the server.",
-      "[options] DIR", apply_flags, apply },
+      "[options] DIR", apply_flags, run_apply },
     { 0 },
 };

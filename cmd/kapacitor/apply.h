@@ -4,22 +4,22 @@
 
 #include "commands.h"
 
-enum apply_change { APPLY_ADDED, APPLY_CHANGED, APPLY_REMOVED, APPLY_LEFT, APPLY_CHANGES };
+enum apply_change { APPLY_ADDED, APPLY_CHANGED, APPLY_REMOVED, APPLY_KEPT, APPLY_CHANGE_KINDS };
 
 struct apply_run {
-    bool plan;    /* nothing is changed */
-    bool secrets; /* those that are set are written again */
-    size_t n[APPLY_CHANGES], unchanged, failed;
+    bool is_plan;          /* nothing is changed */
+    bool rewrites_secrets; /* those that are set are written again */
+    size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;
     struct kap_buf out;                  /* the report as text */
     json_t *changes, *errors, *warnings; /* and as JSON */
-    json_t *files;                       /* the "file" of the server's tasks, by ID; NULL: the server stores none */
-    json_t *sections;                    /* of the configuration that change */
+    json_t *task_files;                  /* the "file" of the server's tasks, by ID; NULL: the server stores none */
+    json_t *changed_sections;            /* of the configuration that change */
 };
 
 /* `difference`: lines, each with its end; or "". */
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference);
-void apply_failed(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
+void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
 
 /* Adds and changes users, configuration, people and schedules:
  *
@@ -31,6 +31,6 @@ void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
 /* Validates one file of the folder "config" or "users" without a server. */
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err);
 /* The directory stands before or behind the flags. NULL: *code is the exit code. */
-const char *apply_take_directory(const struct kap_command *self, char **args, size_t n, int *code);
+const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code);
 
 #endif

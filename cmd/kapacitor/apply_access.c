@@ -13,15 +13,16 @@
 
 #include <dirent.h>
 
-struct file {
-    char *path, *id;        /* the name without the extension */
-    json_t *body, *written; /* with its secrets, and with the references to them */
+struct definition_source {
+    char *path, *id;           /* the name without the extension */
+    json_t *body, *unresolved; /* with its secrets, and with the references to them */
 };
 
 /* A kind of files: how one is compared with what the server has, and applied. */
-struct kind {
+struct file_kind {
     const char *name, *folder;
-    enum kap_status (*apply)(struct kap_client *c, const struct file *f, struct apply_run *r, struct kap_error *err);
+    enum kap_status (*apply)(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
+                             struct kap_error *err);
 };
 
 /* --- comparing --- */
@@ -34,7 +35,7 @@ static void write_value(const json_t *v, struct kap_buf *out)
 }
 
 /* Lists are equal in any order if they are sets. */
-static bool is_same(const json_t *a, const json_t *b, bool is_set)
+static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
 {
     size_t i, k;
     json_t *x, *y;
@@ -51,20 +52,20 @@ static bool is_same(const json_t *a, const json_t *b, bool is_set)
 }
 
 /* True: they differ, and a line of the report says how. */
-static bool differs(const json_t *written, const char *key, const json_t *wanted, const json_t *had,
-                    struct kap_buf *why)
+static bool describe_difference(const json_t *unresolved, const char *key, const json_t *wanted, const json_t *current,
+                                struct kap_buf *diff)
 {
-    if (is_same(wanted, had, json_is_array(wanted)))
+    if (are_values_equal(wanted, current, json_is_array(wanted)))
         return false;
-    if (kap_has_references(json_object_get(written, key))) {
-        kap_buf_addf(why, "      %s: (secret)\n", key);
+    if (kap_has_references(json_object_get(unresolved, key))) {
+        kap_buf_addf(diff, "      %s: (secret)\n", key);
         return true;
     }
-    kap_buf_addf(why, "      %s: ", key);
-    write_value(had, why);
-    kap_buf_adds(why, " -> ");
-    write_value(wanted, why);
-    kap_buf_addc(why, '\n');
+    kap_buf_addf(diff, "      %s: ", key);
+    write_value(current, diff);
+    kap_buf_adds(diff, " -> ");
+    write_value(wanted, diff);
+    kap_buf_addc(diff, '\n');
     return true;
 }
 
@@ -83,20 +84,21 @@ static bool is_redacted(const json_t *element, const char *key)
 }
 
 /* The options that have to be set. Of secrets the server says only whether they are set. */
-static json_t *missing_options(const struct file *f, const json_t *element, bool secrets, struct kap_buf *why)
+static json_t *find_changed_options(const struct definition_source *f, const json_t *element, bool rewrites_secrets,
+                                    struct kap_buf *diff)
 {
     const char *key;
     json_t *v, *set = json_object();
-    const json_t *had = json_object_get(element, "options");
+    const json_t *current = json_object_get(element, "options");
     json_object_foreach(f->body, key, v)
     {
-        const json_t *now = json_object_get(had, key);
+        const json_t *current_value = json_object_get(current, key);
         const bool is_secret = is_redacted(element, key);
-        if (is_secret && json_is_true(now) && !secrets)
+        if (is_secret && json_is_true(current_value) && !rewrites_secrets)
             continue;
         if (is_secret)
-            kap_buf_addf(why, "      %s: (secret)\n", key);
-        else if (!differs(f->written, key, v, now, why))
+            kap_buf_addf(diff, "      %s: (secret)\n", key);
+        else if (!describe_difference(f->unresolved, key, v, current_value, diff))
             continue;
         json_object_set(set, key, v);
     }
@@ -104,7 +106,7 @@ static json_t *missing_options(const struct file *f, const json_t *element, bool
 }
 
 /* The section that a file is named after; it belongs to *ret_config. */
-static enum kap_status find_section(const struct file *f, struct kap_config **ret_config,
+static enum kap_status find_section(const struct definition_source *f, struct kap_config **ret_config,
                                     const struct kap_section **ret, struct kap_error *err)
 {
     static const char *const no_variables[] = { NULL };
@@ -115,13 +117,14 @@ static enum kap_status find_section(const struct file *f, struct kap_config **re
                                           .sections = kap_daemon_sections };
     const struct kap_str name = kap_strn(f->id, strcspn(f->id, "@"));
     KAP_TRY(kap_config_load(&args, ret_config, err));
-    for (size_t i = 0; (*ret = kap_config_overridable(*ret_config, i)); i++)
+    for (size_t i = 0; (*ret = kap_config_overridable_at(*ret_config, i)); i++)
         if (kap_str_is(name, (*ret)->name))
             return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "the API can change no section \"%.*s\"", KAP_STR_ARG(name));
 }
 
-static enum kap_status check_options(const struct file *f, const struct kap_section *section, struct kap_error *err)
+static enum kap_status check_options(const struct definition_source *f, const struct kap_section *section,
+                                     struct kap_error *err)
 {
     for (void *it = json_object_iter(f->body); it; it = json_object_iter_next(f->body, it)) {
         const struct kap_prop *p = section->props;
@@ -134,7 +137,7 @@ static enum kap_status check_options(const struct file *f, const struct kap_sect
 }
 
 /* Adds the key that names the element, such as the workspace of slack@ops.yaml. */
-static enum kap_status complete_config(const struct file *f, bool checks_options, struct kap_error *err)
+static enum kap_status complete_config(const struct definition_source *f, bool checks_options, struct kap_error *err)
 {
     struct kap_config *config = NULL;
     const struct kap_section *section = NULL;
@@ -148,19 +151,20 @@ static enum kap_status complete_config(const struct file *f, bool checks_options
     return st;
 }
 
-static enum kap_status add_element(struct kap_client *c, const char *path, const struct file *f, struct kap_error *err)
+static enum kap_status add_element(struct kap_client *c, const char *path, const struct definition_source *f,
+                                   struct kap_error *err)
 {
     KAP_TRY(complete_config(f, false, err));
     json_t *body = json_pack("{s:O}", "add", f->body);
-    const enum kap_status st = kap_client_json(c, "POST", path, body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, err);
     json_decref(body);
     return st;
 }
 
-static enum kap_status apply_config(struct kap_client *c, const struct file *f, struct apply_run *r,
+static enum kap_status apply_config(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                     struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf section = { 0 }, path = { 0 }, why = { 0 };
+    KAP_AUTO_BUF struct kap_buf section = { 0 }, path = { 0 }, diff = { 0 };
     json_t *element = NULL;
     const size_t n = strcspn(f->id, "@");
     const char *name = f->id[n] ? f->id + n + 1 : "";
@@ -169,24 +173,24 @@ static enum kap_status apply_config(struct kap_client *c, const struct file *f, 
     kap_client_escape(&section, section_name);
     kap_buf_addf(&path, "%s/", section.p);
     kap_client_escape(&path, name);
-    enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &element, err);
+    enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &element, err);
     if (st == KAP_ENOTFOUND && *name) {
-        json_array_append_new(r->sections, json_string(section_name));
-        st = r->plan ? complete_config(f, true, err) : add_element(c, section.p, f, err);
+        json_array_append_new(r->changed_sections, json_string(section_name));
+        st = r->is_plan ? complete_config(f, true, err) : add_element(c, section.p, f, err);
         if (st == KAP_OK)
             apply_report(r, APPLY_ADDED, "config", f->id, "");
         return st;
     }
     KAP_TRY(st);
-    json_t *set = missing_options(f, element, r->secrets, &why);
+    json_t *set = find_changed_options(f, element, r->rewrites_secrets, &diff);
     json_t *body = json_pack("{s:O}", "set", set);
     const bool changes = json_object_size(set) > 0;
     if (changes) {
-        json_array_append_new(r->sections, json_string(section_name));
-        st = r->plan ? complete_config(f, true, err) : kap_client_json(c, "POST", path.p, body, NULL, err);
+        json_array_append_new(r->changed_sections, json_string(section_name));
+        st = r->is_plan ? complete_config(f, true, err) : kap_client_call_json(c, "POST", path.p, body, NULL, err);
     }
     if (changes && st == KAP_OK)
-        apply_report(r, APPLY_CHANGED, "config", f->id, why.p);
+        apply_report(r, APPLY_CHANGED, "config", f->id, diff.p);
     r->unchanged += !changes;
     json_decref(body);
     json_decref(set);
@@ -197,13 +201,13 @@ static enum kap_status apply_config(struct kap_client *c, const struct file *f, 
 /* --- users --- */
 
 /* Takes password and password-file out of the body. */
-static enum kap_status take_password(const struct file *f, json_t **ret, struct kap_error *err)
+static enum kap_status take_password(const struct definition_source *f, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const char *path = json_string_value(json_object_get(f->body, "password-file"));
     *ret = json_incref(json_object_get(f->body, "password"));
     if (path) {
-        KAP_TRY(kap_program_read(path, &text, err));
+        KAP_TRY(kap_program_read_file(path, &text, err));
         const struct kap_str password = kap_str_trim(kap_buf_str(&text));
         *ret = json_stringn(password.p, password.n);
     }
@@ -212,55 +216,56 @@ static enum kap_status take_password(const struct file *f, json_t **ret, struct 
     return KAP_OK;
 }
 
-static enum kap_status save_user(struct kap_client *c, const struct file *f, const char *path, json_t *password,
-                                 bool is_new, struct kap_error *err)
+static enum kap_status save_user(struct kap_client *c, const struct definition_source *f, const char *path,
+                                 json_t *password, bool is_new, struct kap_error *err)
 {
     json_t *body = json_copy(f->body);
     if (is_new)
         json_object_set_new(body, "name", json_string(f->id));
     if (password)
         json_object_set(body, "password", password);
-    const enum kap_status st = kap_client_json(c, is_new ? "POST" : "PATCH", is_new ? "/users" : path, body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, is_new ? "POST" : "PATCH", is_new ? "/users" : path, body, NULL,
+                                                    err);
     json_decref(body);
     return st;
 }
 
-static enum kap_status apply_user_with(struct kap_client *c, const struct file *f, json_t *password,
-                                       struct apply_run *r, struct kap_error *err)
+static enum kap_status apply_user_and_password(struct kap_client *c, const struct definition_source *f,
+                                               json_t *password, struct apply_run *r, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf path = { 0 }, why = { 0 };
-    json_t *had = NULL, *v;
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, diff = { 0 };
+    json_t *current = NULL, *v;
     const char *key;
     kap_buf_adds(&path, "/users/");
     kap_client_escape(&path, f->id);
-    enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &had, err);
+    enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &current, err);
     const bool is_new = st == KAP_ENOTFOUND;
     if (!is_new)
         KAP_TRY(st);
     if (is_new && !password)
         return kap_fail(err, KAP_EINVAL, "a new user needs password or password-file");
-    bool changes = is_new || (r->secrets && password);
+    bool changes = is_new || (r->rewrites_secrets && password);
     json_object_foreach(f->body, key, v)
-        changes |= !is_new && differs(f->written, key, v, json_object_get(had, key), &why);
-    json_decref(had);
+        changes |= !is_new && describe_difference(f->unresolved, key, v, json_object_get(current, key), &diff);
+    json_decref(current);
     if (!changes) {
         r->unchanged++;
         return KAP_OK;
     }
-    if (!r->plan)
-        KAP_TRY(save_user(c, f, path.p, is_new || r->secrets ? password : NULL, is_new, err));
-    if (!is_new && r->secrets && password)
-        kap_buf_adds(&why, "      password: (secret)\n");
-    apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, "user", f->id, why.n ? why.p : "");
+    if (!r->is_plan)
+        KAP_TRY(save_user(c, f, path.p, is_new || r->rewrites_secrets ? password : NULL, is_new, err));
+    if (!is_new && r->rewrites_secrets && password)
+        kap_buf_adds(&diff, "      password: (secret)\n");
+    apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, "user", f->id, diff.n ? diff.p : "");
     return KAP_OK;
 }
 
-static enum kap_status apply_user(struct kap_client *c, const struct file *f, struct apply_run *r,
+static enum kap_status apply_user(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                   struct kap_error *err)
 {
     json_t *password = NULL;
     KAP_TRY(take_password(f, &password, err));
-    const enum kap_status st = apply_user_with(c, f, password, r, err);
+    const enum kap_status st = apply_user_and_password(c, f, password, r, err);
     json_decref(password);
     return st;
 }
@@ -268,59 +273,59 @@ static enum kap_status apply_user(struct kap_client *c, const struct file *f, st
 /* --- people and schedules --- */
 
 /* Such as times without anybody, which the server found when the schedule was defined. */
-static void add_problems(const json_t *answer, struct kap_buf *out)
+static void add_problems(const json_t *response, struct kap_buf *out)
 {
     const json_t *problem;
     size_t i;
-    json_array_foreach(json_object_get(answer, "problems"), i, problem)
+    json_array_foreach(json_object_get(response, "problems"), i, problem)
         kap_buf_addf(out, "      problem: %s\n", json_string_value(problem));
 }
 
-static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct file *f,
+static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct definition_source *f,
                                      struct apply_run *r, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf text = { 0 }, all = { 0 }, one = { 0 }, why = { 0 };
-    json_t *wanted, *had = NULL, *answer = NULL, *v;
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, collection = { 0 }, item = { 0 }, diff = { 0 };
+    json_t *wanted, *current = NULL, *response = NULL, *v;
     const char *key;
-    kap_buf_addf(&all, "/oncall/%s", folder);
-    kap_buf_addf(&one, "%s/", all.p);
-    kap_client_escape(&one, f->id);
-    KAP_TRY(kap_program_read(f->path, &text, err));
+    kap_buf_addf(&collection, "/oncall/%s", folder);
+    kap_buf_addf(&item, "%s/", collection.p);
+    kap_client_escape(&item, f->id);
+    KAP_TRY(kap_program_read_file(f->path, &text, err));
     KAP_TRY(kap_on_call_read_file(kap_buf_str(&text), kap_str(f->id), &wanted, err));
-    json_t *written = json_deep_copy(wanted);
+    json_t *unresolved = json_deep_copy(wanted);
     enum kap_status st = kap_references_resolve(wanted, f->path, err) == KAP_OK
-                             ? kap_client_json(c, "GET", one.p, NULL, &had, err)
+                             ? kap_client_call_json(c, "GET", item.p, NULL, &current, err)
                              : KAP_EINVAL;
     const bool is_new = st == KAP_ENOTFOUND;
     bool changes = is_new;
     if (is_new || st == KAP_OK) {
         json_object_foreach(wanted, key, v)
-            changes |= !is_new && differs(written, key, v, json_object_get(had, key), &why);
-        json_object_foreach(had, key, v) changes |= !json_object_get(wanted, key);
-        st = changes && !r->plan ? kap_client_json(c, "POST", all.p, wanted, &answer, err) : KAP_OK;
+            changes |= !is_new && describe_difference(unresolved, key, v, json_object_get(current, key), &diff);
+        json_object_foreach(current, key, v) changes |= !json_object_get(wanted, key);
+        st = changes && !r->is_plan ? kap_client_call_json(c, "POST", collection.p, wanted, &response, err) : KAP_OK;
         if (st == KAP_OK)
-            add_problems(answer, &why);
-        json_decref(answer);
+            add_problems(response, &diff);
+        json_decref(response);
     }
-    json_decref(written);
+    json_decref(unresolved);
     json_decref(wanted);
-    json_decref(had);
+    json_decref(current);
     KAP_TRY(st);
     r->unchanged += !changes;
     /* options of contacts may be secrets */
     if (changes)
         apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, strcmp(folder, "people") == 0 ? "person" : "schedule",
-                     f->id, why.n && strcmp(folder, "people") != 0 ? why.p : "");
+                     f->id, diff.n && strcmp(folder, "people") != 0 ? diff.p : "");
     return KAP_OK;
 }
 
-static enum kap_status apply_person(struct kap_client *c, const struct file *f, struct apply_run *r,
+static enum kap_status apply_person(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                     struct kap_error *err)
 {
     return apply_on_call(c, "people", f, r, err);
 }
 
-static enum kap_status apply_schedule(struct kap_client *c, const struct file *f, struct apply_run *r,
+static enum kap_status apply_schedule(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                       struct kap_error *err)
 {
     return apply_on_call(c, "schedules", f, r, err);
@@ -328,23 +333,23 @@ static enum kap_status apply_schedule(struct kap_client *c, const struct file *f
 
 /* --- files --- */
 
-static enum kap_status read_body(struct file *f, bool reads_secrets, struct kap_error *err)
+static enum kap_status read_body(struct definition_source *f, bool reads_secrets, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_program_read(f->path, &text, err));
+    KAP_TRY(kap_program_read_file(f->path, &text, err));
     KAP_TRY(kap_yaml_read(kap_buf_str(&text), NULL, &f->body, err));
-    f->written = json_deep_copy(f->body);
+    f->unresolved = json_deep_copy(f->body);
     KAP_TRY(kap_references_resolve(f->body, reads_secrets ? f->path : NULL, err));
     return json_is_object(f->body) ? KAP_OK : kap_fail(err, KAP_EINVAL, "must be a mapping of keys to values");
 }
 
-static enum kap_status check_user(const struct file *f, struct kap_error *err)
+static enum kap_status check_user(const struct definition_source *f, struct kap_error *err)
 {
-    static const char *const known[] = { "name", "type", "permissions", "password", "password-file", NULL };
+    static const char *const allowed_keys[] = { "name", "type", "permissions", "password", "password-file", NULL };
     const json_t *permissions = json_object_get(f->body, "permissions");
     const struct kap_str type = kap_json_get_str(f->body, "type");
     unsigned bits = 0;
-    KAP_TRY(kap_on_call_members(f->body, known, err));
+    KAP_TRY(kap_on_call_check_keys(f->body, allowed_keys, err));
     if (!kap_user_name_valid(kap_str(f->id)))
         return kap_fail(err, KAP_EINVAL, "\"%s\" is no valid name of a user", f->id);
     if (type.n && !kap_str_is(type, "normal") && !kap_str_is(type, "admin"))
@@ -360,32 +365,32 @@ static enum kap_status check_user(const struct file *f, struct kap_error *err)
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err)
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
-    struct file f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
+    struct definition_source f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
     enum kap_status st = read_body(&f, false, err);
     if (st == KAP_OK)
         st = strcmp(folder, "users") == 0 ? check_user(&f, err) : complete_config(&f, true, err);
     json_decref(f.body);
-    json_decref(f.written);
+    json_decref(f.unresolved);
     kap_free(f.path);
     kap_free(f.id);
     return st;
 }
 
-static void apply_file(struct kap_client *c, const struct kind *k, const char *folder, const char *name,
+static void apply_file(struct kap_client *c, const struct file_kind *k, const char *folder, const char *name,
                        struct apply_run *r)
 {
     struct kap_error err;
-    struct file f = { .path = kap_asprintf("%s/%s", folder, name) };
+    struct definition_source f = { .path = kap_asprintf("%s/%s", folder, name) };
     f.id = kap_strndup(name, (size_t)(strrchr(name, '.') - name));
     if (read_body(&f, true, &err) != KAP_OK || k->apply(c, &f, r, &err) != KAP_OK)
-        apply_failed(r, k->name, f.id, f.path, err.msg);
+        apply_report_failure(r, k->name, f.id, f.path, err.msg);
     json_decref(f.body);
-    json_decref(f.written);
+    json_decref(f.unresolved);
     kap_free(f.path);
     kap_free(f.id);
 }
 
-static bool is_definition(const char *file_name)
+static bool is_yaml_or_json(const char *file_name)
 {
     const struct kap_str name = kap_strn(file_name, strlen(file_name));
     return kap_str_has_extension(name, ".yaml") || kap_str_has_extension(name, ".yml") ||
@@ -394,16 +399,16 @@ static bool is_definition(const char *file_name)
 
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
 {
-    static const struct kind kinds[] = { { "config", "config", apply_config },
-                                         { "user", "users", apply_user },
-                                         { "person", "people", apply_person },
-                                         { "schedule", "schedules", apply_schedule } };
+    static const struct file_kind kinds[] = { { "config", "config", apply_config },
+                                              { "user", "users", apply_user },
+                                              { "person", "people", apply_person },
+                                              { "schedule", "schedules", apply_schedule } };
     for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
         KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, kinds[i].folder);
         struct dirent **entries = NULL;
         const int n = scandir(folder, &entries, NULL, alphasort); /* below 0: there is none */
         for (int k = 0; k < n; k++) {
-            if (is_definition(entries[k]->d_name))
+            if (is_yaml_or_json(entries[k]->d_name))
                 apply_file(c, &kinds[i], folder, entries[k]->d_name, r);
             free(entries[k]);
         }

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#define LAST_NS (7 * 24 * KAP_HOUR)
+#define DEFAULT_LAST_NS (7 * 24 * KAP_HOUR)
 
 static const char *last, *user, *kind, *id, *limit;
 static const struct kap_flag flags[] = {
@@ -34,16 +34,17 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
 }
 
 /* A line for the change, and the difference below it. */
-static void write_change(const json_t *o, struct kap_buf *out)
+static void write_change(const json_t *change, struct kap_buf *out)
 {
-    const char *who = kap_json_get_cstr(o, "user"), *from = kap_json_get_cstr(o, "address");
+    const char *who = kap_json_get_cstr(change, "user"), *from = kap_json_get_cstr(change, "address");
     KAP_AUTO_BUF struct kap_buf time = { 0 }, head = { 0 };
-    kap_buf_addf(&head, "%s %s%s%s %s by %s%s%s at %s", kap_command_shorten_time(kap_json_get_cstr(o, "time"), &time),
-                 kap_json_get_cstr(o, "kind"), *kap_json_get_cstr(o, "id") ? " " : "", kap_json_get_cstr(o, "id"),
-                 kap_json_get_cstr(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
-                 kap_json_get_cstr(o, "host"));
+    kap_buf_addf(&head, "%s %s%s%s %s by %s%s%s at %s",
+                 kap_command_shorten_time(kap_json_get_cstr(change, "time"), &time), kap_json_get_cstr(change, "kind"),
+                 *kap_json_get_cstr(change, "id") ? " " : "", kap_json_get_cstr(change, "id"),
+                 kap_json_get_cstr(change, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
+                 kap_json_get_cstr(change, "host"));
     kap_add_printable(out, kap_buf_str(&head));
-    for (const char *line = kap_json_get_cstr(o, "difference"); *line;) {
+    for (const char *line = kap_json_get_cstr(change, "difference"); *line;) {
         const size_t n = strcspn(line, "\n");
         kap_buf_adds(out, "\n    ");
         kap_add_printable(out, kap_strn(line, n));
@@ -52,43 +53,44 @@ static void write_change(const json_t *o, struct kap_buf *out)
     kap_buf_addc(out, '\n');
 }
 
-static int audit(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_audit(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    int64_t last_ns = LAST_NS;
-    json_t *answer, *change;
+    int64_t last_ns = DEFAULT_LAST_NS;
+    json_t *response, *change;
     size_t i;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n > 0)
-        return kap_command_misused(self, "Takes no arguments");
+        return kap_command_usage_error(self, "Takes no arguments");
     if (last && (kap_duration_parse_influx(kap_str(last), &last_ns, NULL) != KAP_OK || last_ns <= 0))
-        return kap_command_misused(self, "-last must be a duration like 24h or 7d");
+        return kap_command_usage_error(self, "-last must be a duration like 24h or 7d");
     kap_buf_adds(&path, "/audit?from=");
     kap_time_rfc3339nano(&path, kap_clock_wall(&kap_clock_system) - last_ns);
     add_parameter(&path, "user", user);
     add_parameter(&path, "kind", kind);
     add_parameter(&path, "id", id);
     add_parameter(&path, "limit", limit);
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    json_array_foreach(json_object_get(answer, "missing"), i, change)
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    json_array_foreach(json_object_get(response, "missing"), i, change)
     {
         fprintf(stderr, "warning: the latest records of member %s may be missing: %s\n",
                 kap_json_get_cstr(change, "member"), kap_json_get_cstr(change, "error"));
     }
     if (kap_command_json) {
-        json_t *all = json_incref(json_object_get(answer, "changes"));
-        json_decref(answer);
+        json_t *all = json_incref(json_object_get(response, "changes"));
+        json_decref(response);
         return kap_command_print_json(all);
     }
-    json_array_foreach(json_object_get(answer, "changes"), i, change) write_change(change, &out);
-    json_decref(answer);
+    json_array_foreach(json_object_get(response, "changes"), i, change) write_change(change, &out);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
 const struct kap_command kap_audit_commands[] = {
-    { "audit", "List who changed tasks, handlers, users and the configuration, and how.", "[options]", flags, audit },
+    { "audit", "List who changed tasks, handlers, users and the configuration, and how.", "[options]", flags,
+      run_audit },
     { 0 },
 };

@@ -15,16 +15,16 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { EXIT_FAILURE_OF_RULE = 1, EXIT_TOO_MANY = 2 };
+enum { EXIT_INVALID = 1, EXIT_TOO_MANY_NOTIFICATIONS = 2 };
 
 static struct {
-    const char *last, *from, *to, *compare, *values, *show, *longer, *data, *influxdb, *at_most, *vars, *alert;
+    const char *last, *from, *to, *compare, *values, *show, *long_duration, *data, *influxdb, *at_most, *vars, *alert;
     bool refresh;
     struct kap_flag_list dbrps;
-} opt;
+} options;
 
 /* With the line of the script that the message names. */
-static int fail(const struct kap_error *err, const struct kap_backtest_script *scripts)
+static int print_error(const struct kap_error *err, const struct kap_backtest_script *scripts)
 {
     fprintf(stderr, "Error: %s\n", err->msg);
     for (size_t i = 0; i < 2; i++) {
@@ -34,13 +34,13 @@ static int fail(const struct kap_error *err, const struct kap_backtest_script *s
             kap_tick_error_excerpt(&line, s->text, err->msg, NULL))
             fputs(line.p, stderr);
     }
-    return EXIT_FAILURE_OF_RULE;
+    return EXIT_INVALID;
 }
 
-static int misused(const struct kap_command *self, const char *what)
+static int print_usage_error(const struct kap_command *self, const char *what)
 {
-    (void)kap_command_misused(self, what);
-    return EXIT_FAILURE_OF_RULE;
+    (void)kap_command_usage_error(self, what);
+    return EXIT_INVALID;
 }
 
 /* --- times --- */
@@ -50,19 +50,19 @@ static enum kap_status read_range(struct kap_backtest *b, struct kap_error *err)
     int64_t last_ns = 24 * KAP_HOUR;
     b->now_ns = kap_clock_wall(&kap_clock_system);
     b->from_ns = b->to_ns = INT64_MIN;
-    if (opt.last && opt.from)
+    if (options.last && options.from)
         return kap_fail(err, KAP_EINVAL, "-last and -from cannot be set both");
-    if (opt.to)
-        KAP_TRY(kap_program_time("to", opt.to, b->now_ns, &b->to_ns, err));
-    if (opt.from)
-        KAP_TRY(kap_program_time("from", opt.from, b->now_ns, &b->from_ns, err));
-    if (opt.last && kap_duration_parse_influx(kap_str(opt.last), &last_ns, err) != KAP_OK)
+    if (options.to)
+        KAP_TRY(kap_program_parse_time("to", options.to, b->now_ns, &b->to_ns, err));
+    if (options.from)
+        KAP_TRY(kap_program_parse_time("from", options.from, b->now_ns, &b->from_ns, err));
+    if (options.last && kap_duration_parse_influx(kap_str(options.last), &last_ns, err) != KAP_OK)
         return kap_wrap(err, "-last");
-    if (b->data && !opt.last)
+    if (b->data && !options.last)
         return KAP_OK;
     if (b->to_ns == INT64_MIN)
         b->to_ns = b->now_ns;
-    if (!opt.from && __builtin_sub_overflow(b->to_ns, last_ns, &b->from_ns))
+    if (!options.from && __builtin_sub_overflow(b->to_ns, last_ns, &b->from_ns))
         return kap_fail(err, KAP_EINVAL, "-last: the range begins before all times");
     return b->from_ns < b->to_ns ? KAP_OK : kap_fail(err, KAP_EINVAL, "the range ends before it begins");
 }
@@ -70,11 +70,11 @@ static enum kap_status read_range(struct kap_backtest *b, struct kap_error *err)
 /* --- scripts --- */
 
 struct rules {
-    struct kap_backtest_script v[2];
+    struct kap_backtest_script scripts[2];
     struct kap_buf texts[2];
-    json_t *tasks[2]; /* NULL: the rule is a file */
-    json_t *given;    /* {"vars": ..} of the flag */
-    json_t *vars;     /* of the first rule */
+    json_t *tasks[2];  /* NULL: the rule is a file */
+    json_t *flag_vars; /* {"vars": ..} of the flag */
+    json_t *vars;      /* of the first rule */
     struct kap_dbrp *dbrps;
     size_t ndbrps;
 };
@@ -85,7 +85,7 @@ static void free_rules(struct rules *r)
     kap_buf_done(&r->texts[1]);
     json_decref(r->tasks[0]);
     json_decref(r->tasks[1]);
-    json_decref(r->given);
+    json_decref(r->flag_vars);
     json_decref(r->vars);
     kap_free(r->dbrps);
 }
@@ -93,9 +93,9 @@ static void free_rules(struct rules *r)
 static enum kap_status read_script(struct rules *r, size_t i, const char *path, struct kap_error *err)
 {
     const char *slash = strrchr(path, '/');
-    KAP_TRY(kap_program_read(path, &r->texts[i], err));
-    r->v[i] = (struct kap_backtest_script){ .name = kap_str(slash ? slash + 1 : path),
-                                            .text = kap_buf_str(&r->texts[i]) };
+    KAP_TRY(kap_program_read_file(path, &r->texts[i], err));
+    r->scripts[i] = (struct kap_backtest_script){ .name = kap_str(slash ? slash + 1 : path),
+                                                  .text = kap_buf_str(&r->texts[i]) };
     return KAP_OK;
 }
 
@@ -106,18 +106,18 @@ static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t 
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, id);
     kap_buf_adds(&path, "?script-format=raw&dot-view=labels");
-    if (kap_client_json(c, "GET", path.p, NULL, &r->tasks[i], err) != KAP_OK)
+    if (kap_client_call_json(c, "GET", path.p, NULL, &r->tasks[i], err) != KAP_OK)
         return kap_wrap(err, "task %s", id);
-    r->v[i] = (struct kap_backtest_script){ .name = kap_json_get_str(r->tasks[i], "id"),
-                                            .text = kap_json_get_str(r->tasks[i], "script"),
-                                            .vars = json_object_get(r->tasks[i], "vars") };
+    r->scripts[i] = (struct kap_backtest_script){ .name = kap_json_get_str(r->tasks[i], "id"),
+                                                  .text = kap_json_get_str(r->tasks[i], "script"),
+                                                  .vars = json_object_get(r->tasks[i], "vars") };
     return KAP_OK;
 }
 
 /* The task that has the name of the file, if there is one. */
-static enum kap_status fetch_namesake(struct kap_client *c, struct rules *r, struct kap_error *err)
+static enum kap_status fetch_task_named_like_file(struct kap_client *c, struct rules *r, struct kap_error *err)
 {
-    const struct kap_str file = r->v[0].name;
+    const struct kap_str file = r->scripts[0].name;
     const char *dot = memrchr(file.p, '.', file.n);
     KAP_AUTO_FREE char *id = kap_strndup(file.p, dot ? (size_t)(dot - file.p) : file.n);
     const enum kap_status st = kap_id_valid(kap_str(id)) ? fetch_task(c, r, 1, id, err) : KAP_ENOTFOUND;
@@ -125,16 +125,16 @@ static enum kap_status fetch_namesake(struct kap_client *c, struct rules *r, str
 }
 
 /* DATABASE.POLICY, each of them perhaps in quotes. */
-static enum kap_status read_dbrp(const char *given, struct kap_dbrp *ret, struct kap_error *err)
+static enum kap_status read_dbrp(const char *text, struct kap_dbrp *ret, struct kap_error *err)
 {
-    const bool quoted = given[0] == '"';
-    const char *end = quoted ? strstr(given, "\".") : strchr(given, '.');
+    const bool quoted = text[0] == '"';
+    const char *end = quoted ? strstr(text, "\".") : strchr(text, '.');
     if (!end || !end[1 + quoted])
-        return kap_fail(err, KAP_EINVAL, "-dbrp: \"%s\" is not of the form DATABASE.POLICY", given);
+        return kap_fail(err, KAP_EINVAL, "-dbrp: \"%s\" is not of the form DATABASE.POLICY", text);
     struct kap_str rp = kap_str(end + 1 + quoted);
     if (rp.n > 1 && rp.p[0] == '"' && rp.p[rp.n - 1] == '"')
         rp = kap_strn(rp.p + 1, rp.n - 2);
-    *ret = (struct kap_dbrp){ kap_strn(given + quoted, (size_t)(end - given) - quoted), rp };
+    *ret = (struct kap_dbrp){ kap_strn(text + quoted, (size_t)(end - text) - quoted), rp };
     return KAP_OK;
 }
 
@@ -142,11 +142,11 @@ static enum kap_status read_dbrp(const char *given, struct kap_dbrp *ret, struct
 static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
 {
     const json_t *of_task = json_object_get(r->tasks[0] ? r->tasks[0] : r->tasks[1], "dbrps");
-    r->ndbrps = opt.dbrps.n ? opt.dbrps.n : json_array_size(of_task);
+    r->ndbrps = options.dbrps.n ? options.dbrps.n : json_array_size(of_task);
     r->dbrps = KAP_ARRAY(struct kap_dbrp, r->ndbrps + 1);
-    for (size_t i = 0; i < opt.dbrps.n; i++)
-        KAP_TRY(read_dbrp(opt.dbrps.v[i], &r->dbrps[i], err));
-    for (size_t i = 0; opt.dbrps.n == 0 && i < r->ndbrps; i++) {
+    for (size_t i = 0; i < options.dbrps.n; i++)
+        KAP_TRY(read_dbrp(options.dbrps.v[i], &r->dbrps[i], err));
+    for (size_t i = 0; options.dbrps.n == 0 && i < r->ndbrps; i++) {
         const json_t *one = json_array_get(of_task, i);
         r->dbrps[i] = (struct kap_dbrp){ kap_json_get_str(one, "db"), kap_json_get_str(one, "rp") };
     }
@@ -156,51 +156,52 @@ static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
 /* The rule has the vars of its task, or of the task that it replaces, and over them those of the flag. */
 static enum kap_status find_vars(struct rules *r, struct kap_error *err)
 {
-    r->given = json_object();
-    if (opt.vars)
-        KAP_TRY(kap_command_put_vars(r->given, opt.vars, err));
+    r->flag_vars = json_object();
+    if (options.vars)
+        KAP_TRY(kap_command_put_vars(r->flag_vars, options.vars, err));
     r->vars = json_object();
     json_object_update(r->vars, json_object_get(r->tasks[0] ? r->tasks[0] : r->tasks[1], "vars"));
-    json_object_update(r->vars, json_object_get(r->given, "vars"));
-    r->v[0].vars = r->vars;
+    json_object_update(r->vars, json_object_get(r->flag_vars, "vars"));
+    r->scripts[0].vars = r->vars;
     if (!r->tasks[1])
-        r->v[1].vars = json_object_get(r->given, "vars");
+        r->scripts[1].vars = json_object_get(r->flag_vars, "vars");
     return KAP_OK;
 }
 
-static bool is_task(const char *name)
+static bool is_task_id(const char *name)
 {
     return access(name, F_OK) != 0 && kap_id_valid(kap_str(name)) && !kap_str_has_extension(kap_str(name), ".tick");
 }
 
 /* Without the flag: the task that a file would replace, or the task as it is beside itself with other vars. */
-static enum kap_status read_other(struct kap_client *c, const char *first, struct rules *r, struct kap_error *err)
+static enum kap_status read_compared_rule(struct kap_client *c, const char *first, struct rules *r,
+                                          struct kap_error *err)
 {
-    if (opt.compare)
-        return access(opt.compare, R_OK) == 0 ? read_script(r, 1, opt.compare, err)
-                                              : fetch_task(c, r, 1, opt.compare, err);
+    if (options.compare)
+        return access(options.compare, R_OK) == 0 ? read_script(r, 1, options.compare, err)
+                                                  : fetch_task(c, r, 1, options.compare, err);
     if (r->tasks[0])
-        return opt.vars ? fetch_task(c, r, 1, first, err) : KAP_OK;
-    return opt.data ? KAP_OK : fetch_namesake(c, r, err);
+        return options.vars ? fetch_task(c, r, 1, first, err) : KAP_OK;
+    return options.data ? KAP_OK : fetch_task_named_like_file(c, r, err);
 }
 
 static enum kap_status read_rules(struct kap_client *c, const char *first, struct rules *r, struct kap_backtest *b,
                                   struct kap_error *err)
 {
-    KAP_TRY(is_task(first) ? fetch_task(c, r, 0, first, err) : read_script(r, 0, first, err));
-    KAP_TRY(read_other(c, first, r, err));
+    KAP_TRY(is_task_id(first) ? fetch_task(c, r, 0, first, err) : read_script(r, 0, first, err));
+    KAP_TRY(read_compared_rule(c, first, r, err));
     for (size_t i = 0; i < KAP_COUNT(b->tasks); i++)
         b->tasks[i] = kap_json_get_str(r->tasks[i], "id");
-    if (r->tasks[0] && opt.vars)
-        r->v[0].name = kap_str(opt.vars);
-    if (opt.compare && kap_str_eq(r->v[0].name, r->v[1].name)) { /* of two folders */
-        r->v[0].name = kap_str(first);
-        r->v[1].name = kap_str(opt.compare);
+    if (r->tasks[0] && options.vars)
+        r->scripts[0].name = kap_str(options.vars);
+    if (options.compare && kap_str_eq(r->scripts[0].name, r->scripts[1].name)) { /* of two folders */
+        r->scripts[0].name = kap_str(first);
+        r->scripts[1].name = kap_str(options.compare);
     }
     KAP_TRY(find_vars(r, err));
     KAP_TRY(find_dbrps(r, err));
-    b->scripts = r->v;
-    b->nscripts = opt.compare || r->tasks[1] ? 2 : 1;
+    b->scripts = r->scripts;
+    b->nscripts = options.compare || r->tasks[1] ? 2 : 1;
     b->dbrps = r->dbrps;
     b->ndbrps = r->ndbrps;
     return KAP_OK;
@@ -208,44 +209,44 @@ static enum kap_status read_rules(struct kap_client *c, const char *first, struc
 
 /* --- on the server --- */
 
-struct answer {
+struct response_reader {
     struct kap_buf line;
     json_t *result;
     char *error;
-    bool shows; /* progress, on a terminal */
+    bool shows_progress; /* progress, on a terminal */
 };
 
-static void take_line(struct answer *a, json_t *line)
+static void handle_line(struct response_reader *reader, json_t *line)
 {
     const json_t *progress = json_object_get(line, "progress");
     json_t *result = json_object_get(line, "result");
     const char *error = json_string_value(json_object_get(line, "error"));
-    if (progress && a->shows)
+    if (progress && reader->shows_progress)
         fprintf(stderr, "\r%3.0f %%, %" PRId64 " points", 100 * json_real_value(json_object_get(progress, "done")),
                 (int64_t)kap_json_get_int(progress, "points"));
     if (result)
-        a->result = json_incref(result);
-    if (error && !a->error)
-        a->error = kap_strdup(error);
+        reader->result = json_incref(result);
+    if (error && !reader->error)
+        reader->error = kap_strdup(error);
 }
 
-static bool take_piece(void *ctx, struct kap_str piece)
+static bool on_response_chunk(void *ctx, struct kap_str chunk)
 {
-    struct answer *a = ctx;
+    struct response_reader *reader = ctx;
     const char *end;
-    while (piece.n && (end = memchr(piece.p, '\n', piece.n)) != NULL) {
-        kap_buf_addn(&a->line, piece.p, (size_t)(end - piece.p));
-        json_t *line = json_loadb(a->line.p ? a->line.p : "", a->line.n, 0, NULL);
-        take_line(a, line);
+    while (chunk.n && (end = memchr(chunk.p, '\n', chunk.n)) != NULL) {
+        kap_buf_addn(&reader->line, chunk.p, (size_t)(end - chunk.p));
+        json_t *line = json_loadb(reader->line.p ? reader->line.p : "", reader->line.n, 0, NULL);
+        handle_line(reader, line);
         json_decref(line);
-        kap_buf_reset(&a->line);
-        piece = kap_strn(end + 1, piece.n - (size_t)(end + 1 - piece.p));
+        kap_buf_reset(&reader->line);
+        chunk = kap_strn(end + 1, chunk.n - (size_t)(end + 1 - chunk.p));
     }
-    kap_buf_add(&a->line, piece);
+    kap_buf_add(&reader->line, chunk);
     return true;
 }
 
-static json_t *script_json(const struct kap_backtest_script *s)
+static json_t *script_to_json(const struct kap_backtest_script *s)
 {
     json_t *script = json_pack("{s:s%,s:s%}", "name", s->name.p, s->name.n, "script", s->text.p, s->text.n);
     if (json_object_size(s->vars))
@@ -253,31 +254,31 @@ static json_t *script_json(const struct kap_backtest_script *s)
     return script;
 }
 
-static json_t *request_json(const struct kap_backtest *b, const struct rules *r)
+static json_t *make_request(const struct kap_backtest *b, const struct rules *r)
 {
-    json_t *body = script_json(&b->scripts[0]), *dbrps = json_array();
+    json_t *body = script_to_json(&b->scripts[0]), *dbrps = json_array();
     if (!body)
         return NULL;
     if (r->tasks[0]) {
         json_object_set(body, "task", json_object_get(r->tasks[0], "id"));
         json_object_del(body, "script");
-        if (!opt.vars) /* the server then looks for the alerts that the task has raised */
+        if (!options.vars) /* the server then looks for the alerts that the task has raised */
             json_object_del(body, "vars");
     }
-    if (opt.refresh)
+    if (options.refresh)
         json_object_set_new(body, "refresh", json_true());
     if (r->tasks[1])
         json_object_set(body, "compare", json_object_get(r->tasks[1], "id"));
     else if (b->nscripts > 1)
-        json_object_set_new(body, "compare", script_json(&b->scripts[1]));
+        json_object_set_new(body, "compare", script_to_json(&b->scripts[1]));
     for (size_t i = 0; i < b->ndbrps; i++)
         json_array_append_new(dbrps, json_pack("{s:s%,s:s%}", "db", b->dbrps[i].db.p, b->dbrps[i].db.n, "rp",
                                                b->dbrps[i].rp.p, b->dbrps[i].rp.n));
     json_object_set_new(body, "dbrps", dbrps);
-    json_object_set_new(body, "values", json_string(opt.values ? opt.values : ""));
-    json_object_set_new(body, "influxdb", json_string(opt.influxdb ? opt.influxdb : ""));
-    if (opt.longer)
-        json_object_set_new(body, "long", json_string(opt.longer));
+    json_object_set_new(body, "values", json_string(options.values ? options.values : ""));
+    json_object_set_new(body, "influxdb", json_string(options.influxdb ? options.influxdb : ""));
+    if (options.long_duration)
+        json_object_set_new(body, "long", json_string(options.long_duration));
     kap_json_set_time(body, "from", b->from_ns);
     kap_json_set_time(body, "to", b->to_ns);
     return body;
@@ -286,29 +287,29 @@ static json_t *request_json(const struct kap_backtest *b, const struct rules *r)
 static enum kap_status run_on_server(struct kap_client *c, const struct kap_backtest *b, const struct rules *r,
                                      json_t **ret, struct kap_error *err)
 {
-    struct answer a = { .shows = isatty(STDERR_FILENO) };
-    json_t *body = request_json(b, r);
+    struct response_reader reader = { .shows_progress = isatty(STDERR_FILENO) };
+    json_t *body = make_request(b, r);
     KAP_AUTO_FREE char *text = body ? json_dumps(body, 0) : NULL;
     json_decref(body);
     if (!text)
         return kap_fail(err, KAP_EINVAL, "the script is no text in UTF-8");
-    enum kap_status st = kap_client_follow_post(c, "/backtests", kap_str(text), take_piece, &a, err);
-    if (a.shows)
+    enum kap_status st = kap_client_follow_post(c, "/backtests", kap_str(text), on_response_chunk, &reader, err);
+    if (reader.shows_progress)
         fputs("\r                              \r", stderr);
-    *ret = a.result;
-    if (st == KAP_OK && a.error)
-        st = kap_fail(err, KAP_EINVAL, "%s", a.error);
-    else if (st == KAP_OK && !a.result)
+    *ret = reader.result;
+    if (st == KAP_OK && reader.error)
+        st = kap_fail(err, KAP_EINVAL, "%s", reader.error);
+    else if (st == KAP_OK && !reader.result)
         st = kap_fail(err, KAP_EIO, "the server ended the response before the result");
-    kap_buf_done(&a.line);
-    kap_free(a.error);
+    kap_buf_done(&reader.line);
+    kap_free(reader.error);
     return st;
 }
 
 /* --- the result --- */
 
 /* Where no handler is known, as for a topic with -data, each event may become a notification. */
-static const char *choose_count(const json_t *rule)
+static const char *choose_count_key(const json_t *rule)
 {
     return json_object_size(json_object_get(rule, "handlers")) ? "notifications" : "events";
 }
@@ -318,7 +319,7 @@ static int check_count(int64_t n, const char *counted, int64_t at_most)
     if (n <= at_most)
         return 0;
     fprintf(stderr, "%" PRId64 " %s are more than %" PRId64 "\n", n, counted, at_most);
-    return EXIT_TOO_MANY;
+    return EXIT_TOO_MANY_NOTIFICATIONS;
 }
 
 /* The exit code: there may be fewer notifications than in the one before, and still too many. */
@@ -326,17 +327,17 @@ static int show_result(json_t *result, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const json_t *rule = json_array_get(json_object_get(result, "rules"), 0);
-    const char *counted = choose_count(rule);
+    const char *counted = choose_count_key(rule);
     const int64_t n = json_integer_value(json_object_get(rule, counted));
     if (kap_command_json) {
         if (kap_command_print_json(result) != 0)
-            return EXIT_FAILURE_OF_RULE;
+            return EXIT_INVALID;
     } else {
-        kap_format_backtest(result, opt.show, &out);
+        kap_format_backtest(result, options.show, &out);
         kap_buf_adds(&out, "Nothing was sent or written.\n");
         json_decref(result);
         if (kap_command_print(&out) != 0)
-            return EXIT_FAILURE_OF_RULE;
+            return EXIT_INVALID;
     }
     return check_count(n, counted, at_most);
 }
@@ -347,23 +348,23 @@ static int show_result(json_t *result, int64_t at_most)
 static json_t *run_alerting_rule(struct kap_client *c, struct kap_backtest b, const char *path,
                                  const struct kap_rule_task *task)
 {
-    KAP_AUTO_FREE char *place = kap_asprintf("%s:%zu", path, task->line);
-    struct rules r = { .v = { { .name = kap_str(task->id), .text = task->script } } };
+    KAP_AUTO_FREE char *location = kap_asprintf("%s:%zu", path, task->line);
+    struct rules r = { .scripts = { { .name = kap_str(task->id), .text = task->script } } };
     struct kap_error err;
     json_t *result = NULL;
     enum kap_status st = fetch_task(c, &r, 1, task->id, &err);
-    if (st == KAP_OK && kap_str_eq(r.v[1].text, task->script))
+    if (st == KAP_OK && kap_str_eq(r.scripts[1].text, task->script))
         r.tasks[0] = KAP_STEAL(r.tasks[1]);
     else if (st == KAP_OK)
-        r.v[0].name = kap_str(place);
-    b.scripts = r.v;
+        r.scripts[0].name = kap_str(location);
+    b.scripts = r.scripts;
     b.nscripts = r.tasks[1] ? 2 : 1;
     if (st == KAP_OK || st == KAP_ENOTFOUND)
         st = run_on_server(c, &b, &r, &result, &err);
     free_rules(&r);
     if (st == KAP_OK)
         return result;
-    fprintf(stderr, "Error: %s: %s\n", place, err.msg);
+    fprintf(stderr, "Error: %s: %s\n", location, err.msg);
     json_decref(result);
     return NULL;
 }
@@ -378,9 +379,9 @@ static int show_results(json_t *results, int64_t at_most)
     json_object_foreach(results, id, result)
     {
         const json_t *rule = json_array_get(json_object_get(result, "rules"), 0);
-        n += kap_json_get_int(rule, choose_count(rule));
-        if (opt.alert || opt.show) {
-            kap_format_backtest(result, opt.show, &out);
+        n += kap_json_get_int(rule, choose_count_key(rule));
+        if (options.alert || options.show) {
+            kap_format_backtest(result, options.show, &out);
             kap_buf_addc(&out, '\n');
         }
     }
@@ -388,7 +389,7 @@ static int show_results(json_t *results, int64_t at_most)
         kap_format_backtests(results, &out);
     kap_buf_adds(&out, "Nothing was sent or written.\n");
     const int code = kap_command_json ? kap_command_print_json(json_incref(results)) : kap_command_print(&out);
-    return code ? EXIT_FAILURE_OF_RULE : check_count(n, "notifications", at_most);
+    return code ? EXIT_INVALID : check_count(n, "notifications", at_most);
 }
 
 static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, const char *path, int64_t at_most)
@@ -396,10 +397,10 @@ static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, con
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_rule_file file;
     struct kap_error err;
-    if (kap_program_read(path, &text, &err) != KAP_OK ||
+    if (kap_program_read_file(path, &text, &err) != KAP_OK ||
         kap_rule_file_read(path, kap_buf_str(&text), &file, &err) != KAP_OK) {
         fprintf(stderr, "Error: %s\n", err.msg);
-        return EXIT_FAILURE_OF_RULE;
+        return EXIT_INVALID;
     }
     for (size_t i = 0; i < file.nwarnings; i++)
         fprintf(stderr, "%s:%zu: warning: %s\n", path, file.warnings[i].line, file.warnings[i].text);
@@ -407,34 +408,35 @@ static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, con
     size_t tried = 0;
     for (size_t i = 0; i < file.ntasks; i++) {
         const struct kap_rule_task *task = &file.tasks[i];
-        if (opt.alert && strcmp(opt.alert, task->alert) != 0 && strcmp(opt.alert, task->id) != 0)
+        if (options.alert && strcmp(options.alert, task->alert) != 0 && strcmp(options.alert, task->id) != 0)
             continue;
         tried++;
         json_object_set_new(results, task->id, run_alerting_rule(c, *b, path, task));
     }
     if (tried == 0)
-        fprintf(stderr, "Error: %s has no %salerting rule\n", path, opt.alert ? "such " : "");
+        fprintf(stderr, "Error: %s has no %salerting rule\n", path, options.alert ? "such " : "");
     const size_t done = json_object_size(results);
-    const int code = done ? show_results(results, at_most) : EXIT_FAILURE_OF_RULE;
+    const int code = done ? show_results(results, at_most) : EXIT_INVALID;
     json_decref(results);
     kap_rule_file_done(&file);
-    return done == tried ? code : EXIT_FAILURE_OF_RULE;
+    return done == tried ? code : EXIT_INVALID;
 }
 
 static const char *check_flags(int64_t *at_most, int64_t *long_ns)
 {
     *at_most = INT64_MAX;
     *long_ns = 5 * 60 * KAP_S;
-    if (opt.at_most && (!kap_str_to_i64(kap_str(opt.at_most), at_most) || *at_most < 0))
+    if (options.at_most && (!kap_str_to_i64(kap_str(options.at_most), at_most) || *at_most < 0))
         return "-at-most must be a number.";
-    if (opt.longer && kap_duration_parse_influx(kap_str(opt.longer), long_ns, NULL) != KAP_OK)
+    if (options.long_duration && kap_duration_parse_influx(kap_str(options.long_duration), long_ns, NULL) != KAP_OK)
         return "-long must be a duration, as 5m.";
-    if (opt.show && strcmp(opt.show, "lost") != 0 && strcmp(opt.show, "new") != 0 && strcmp(opt.show, "all") != 0)
+    if (options.show && strcmp(options.show, "lost") != 0 && strcmp(options.show, "new") != 0 &&
+        strcmp(options.show, "all") != 0)
         return "-show must be lost, new or all.";
     return NULL;
 }
 
-static int backtest(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_backtest(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_backtest b = { .registry = &kap_client_registry };
     struct rules rules = { 0 };
@@ -442,19 +444,20 @@ static int backtest(struct kap_client *c, const struct kap_command *self, char *
     json_t *result = NULL;
     int64_t at_most;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return misused(self, err.msg);
+        return print_usage_error(self, err.msg);
     if (n != 1)
-        return misused(self, "Must provide one script or task.");
-    const char *wrong = check_flags(&at_most, &b.long_ns);
-    if (wrong)
-        return misused(self, wrong);
-    const bool is_rule_file = kap_rule_file_has_extension(args[0]) && !is_task(args[0]);
-    if (is_rule_file && (opt.data || opt.compare || opt.vars || opt.values || opt.influxdb || opt.dbrps.n))
-        return misused(self, "-data, -compare, -vars, -values, -influxdb and -dbrp are not for rule files.");
-    if (!is_rule_file && opt.alert)
-        return misused(self, "-alert needs a rule file.");
-    b.data = opt.data;
-    b.values = kap_str(opt.values ? opt.values : "");
+        return print_usage_error(self, "Must provide one script or task.");
+    const char *complaint = check_flags(&at_most, &b.long_ns);
+    if (complaint)
+        return print_usage_error(self, complaint);
+    const bool is_rule_file = kap_rule_file_has_extension(args[0]) && !is_task_id(args[0]);
+    if (is_rule_file &&
+        (options.data || options.compare || options.vars || options.values || options.influxdb || options.dbrps.n))
+        return print_usage_error(self, "-data, -compare, -vars, -values, -influxdb and -dbrp are not for rule files.");
+    if (!is_rule_file && options.alert)
+        return print_usage_error(self, "-alert needs a rule file.");
+    b.data = options.data;
+    b.values = kap_str(options.values ? options.values : "");
     enum kap_status st = read_range(&b, &err);
     if (st == KAP_OK && is_rule_file)
         return run_rule_file(c, &b, args[0], at_most);
@@ -462,30 +465,33 @@ static int backtest(struct kap_client *c, const struct kap_command *self, char *
         st = read_rules(c, args[0], &rules, &b, &err);
     if (st == KAP_OK)
         st = b.data ? kap_backtest_run(&b, &result, &err) : run_on_server(c, &b, &rules, &result, &err);
-    const int code = st == KAP_OK ? show_result(result, at_most) : fail(&err, rules.v);
+    const int code = st == KAP_OK ? show_result(result, at_most) : print_error(&err, rules.scripts);
     free_rules(&rules);
     return code;
 }
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "data", &opt.data,
+    { KAP_FLAG_STRING, "data", &options.data,
       "A recording (*.srpl, *.brpl) or a file of line protocol, plain or in gzip." },
-    { KAP_FLAG_STRING, "from", &opt.from,
+    { KAP_FLAG_STRING, "from", &options.from,
       "Only data from this time on: 2026-12-20, \"2026-12-20 14:30\" (UTC) or RFC 3339." },
-    { KAP_FLAG_STRING, "to", &opt.to, "Only data before this time." },
-    { KAP_FLAG_STRING, "last", &opt.last, "Only data of this time before now, or before -to: 7d." },
-    { KAP_FLAG_STRING, "compare", &opt.compare, "A file or a task whose rule runs on the same data." },
-    { KAP_FLAG_STRING, "alert", &opt.alert, "Of a rule file of Prometheus, only the rules with this name, in detail." },
-    { KAP_FLAG_STRING, "vars", &opt.vars, "File with values for the variables of the rule, JSON or YAML." },
-    { KAP_FLAG_STRING, "values", &opt.values,
+    { KAP_FLAG_STRING, "to", &options.to, "Only data before this time." },
+    { KAP_FLAG_STRING, "last", &options.last, "Only data of this time before now, or before -to: 7d." },
+    { KAP_FLAG_STRING, "compare", &options.compare, "A file or a task whose rule runs on the same data." },
+    { KAP_FLAG_STRING, "alert", &options.alert,
+      "Of a rule file of Prometheus, only the rules with this name, in detail." },
+    { KAP_FLAG_STRING, "vars", &options.vars, "File with values for the variables of the rule, JSON or YAML." },
+    { KAP_FLAG_STRING, "values", &options.values,
       "Other values of a var, in the same run: warn=78,80,82; none. Default: some values around the first threshold." },
-    { KAP_FLAG_LIST, "dbrp", &opt.dbrps, "The data of the rule, if its script does not name them: DATABASE.POLICY." },
-    { KAP_FLAG_STRING, "influxdb", &opt.influxdb,
+    { KAP_FLAG_LIST, "dbrp", &options.dbrps,
+      "The data of the rule, if its script does not name them: DATABASE.POLICY." },
+    { KAP_FLAG_STRING, "influxdb", &options.influxdb,
       "The name of the InfluxDB that has the data. Default: the default InfluxDB." },
-    { KAP_FLAG_BOOL, "refresh", &opt.refresh, "Read the data from InfluxDB again, not from the cache." },
-    { KAP_FLAG_STRING, "long", &opt.longer, "The duration from which an alert counts as long. Default: 5m." },
-    { KAP_FLAG_STRING, "show", &opt.show, "List single alerts: lost, new or all." },
-    { KAP_FLAG_STRING, "at-most", &opt.at_most,
+    { KAP_FLAG_BOOL, "refresh", &options.refresh, "Read the data from InfluxDB again, not from the cache." },
+    { KAP_FLAG_STRING, "long", &options.long_duration,
+      "The duration from which an alert counts as long. Default: 5m." },
+    { KAP_FLAG_STRING, "show", &options.show, "List single alerts: lost, new or all." },
+    { KAP_FLAG_STRING, "at-most", &options.at_most,
       "The exit code is 2 when there would be more notifications; without handlers, more events." },
     KAP_JSON_FLAG,
     { 0 },
@@ -495,6 +501,6 @@ const struct kap_command kap_backtest_commands[] = {
     { "backtest",
       "Show what a rule would have sent on past data. Nothing is sent or written. The exit code is 1 when the rule or "
       "the data cannot be read, or the rule fails for each point.",
-      "SCRIPT|RULE-FILE|TASK [options]", flags, backtest, "<files>" },
+      "SCRIPT|RULE-FILE|TASK [options]", flags, run_backtest, "<files>" },
     { 0 },
 };

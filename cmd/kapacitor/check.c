@@ -29,16 +29,17 @@ static struct {
     const char *config;
     struct kap_node_defaults defaults; /* of that configuration */
     bool strict, is_template;
-} given;
+} options;
 
-struct checked {
+struct script_file {
     const char *path;
     struct kap_buf text;
     bool is_template;
-    size_t mistakes;
+    size_t nerrors;
 };
 
-static void report(const struct checked *f, const char *kind, const char *message, const struct kap_tick_hint *hint)
+static void print_message(const struct script_file *f, const char *kind, const char *message,
+                          const struct kap_tick_hint *hint)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const size_t n = strlen(f->path);
@@ -52,7 +53,7 @@ static void report(const struct checked *f, const char *kind, const char *messag
     fputs(b.p, stderr);
 }
 
-void kap_command_show_mistake(struct kap_str text, const char *message, bool is_template)
+void kap_command_show_script_error(struct kap_str text, const char *message, bool is_template)
 {
     const struct kap_tick_options opt = { .registry = &kap_client_registry,
                                           .type = KAP_TASK_INVALID,
@@ -75,31 +76,31 @@ void kap_command_show_mistake(struct kap_str text, const char *message, bool is_
     fputs(kap_buf_str(&b).p, stderr);
 }
 
-static void warn(void *ctx, int line, int character, const char *message)
+static void on_script_warning(void *ctx, int line, int character, const char *message)
 {
-    struct checked *f = ctx;
+    struct script_file *f = ctx;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addf(&b, "line %d char %d: %s", line, character, message);
-    report(f, given.strict ? "error" : "warning", b.p, NULL);
-    f->mistakes += given.strict;
+    print_message(f, options.strict ? "error" : "warning", b.p, NULL);
+    f->nerrors += options.strict;
 }
 
 /* The script works as it does in Kapacitor, so this is no error with -strict either. */
-static void caution(void *ctx, const struct kap_graph_node *node, const char *text)
+static void on_missing_data_warning(void *ctx, const struct kap_graph_node *node, const char *text)
 {
     KAP_AUTO_FREE char *message = kap_asprintf("line %d char %d: %s", node->line, node->character, text);
-    report(ctx, "warning", message, NULL);
+    print_message(ctx, "warning", message, NULL);
 }
 
 static enum kap_status read_config(struct kap_config **ret, struct kap_error *err)
 {
-    const struct kap_config_args args = { .path = given.config,
+    const struct kap_config_args args = { .path = options.config,
                                           .handlers = kap_handler_types,
                                           .sections = kap_daemon_sections };
-    if (!given.config)
+    if (!options.config)
         return KAP_OK;
     KAP_TRY(kap_config_load(&args, ret, err));
-    given.defaults = kap_node_defaults_of(*ret);
+    options.defaults = kap_node_defaults_from_config(*ret);
     return KAP_OK;
 }
 
@@ -107,17 +108,17 @@ static enum kap_status read_vars(struct kap_tick_vars *ret, struct kap_error *er
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     json_t *tree;
-    if (given.vars == NULL)
+    if (options.vars == NULL)
         return KAP_OK;
-    KAP_TRY(kap_program_read(given.vars, &text, err));
+    KAP_TRY(kap_program_read_file(options.vars, &text, err));
     if (kap_yaml_read(kap_buf_str(&text), NULL, &tree, err) != KAP_OK)
-        return kap_wrap(err, "%s", given.vars);
+        return kap_wrap(err, "%s", options.vars);
     enum kap_status st = kap_references_resolve(tree, NULL, err);
     if (st == KAP_OK)
         st = kap_tick_vars_from_json(tree, ret, err);
     json_decref(tree);
     if (st != KAP_OK)
-        (void)kap_wrap(err, "%s", given.vars);
+        (void)kap_wrap(err, "%s", options.vars);
     return st;
 }
 
@@ -128,49 +129,50 @@ static void print_pipeline(const char *path, const struct kap_graph *graph)
     const char *slash = strrchr(path, '/');
     const char *name = slash ? slash + 1 : path;
     kap_json_init(&j, &b, true);
-    if (strcmp(given.pipeline, "json") == 0)
+    if (strcmp(options.pipeline, "json") == 0)
         kap_graph_json(graph, &j);
     else
         kap_graph_dot(graph, kap_strn(name, strcspn(name, ".")), &b);
     puts(kap_buf_str(&b).p);
 }
 
-static enum kap_status evaluate(struct checked *f, struct kap_tick_script *script, const struct kap_tick_vars *vars,
-                                struct kap_tick_hint *hint, struct kap_error *err)
+static enum kap_status evaluate_script(struct script_file *f, struct kap_tick_script *script,
+                                       const struct kap_tick_vars *vars, struct kap_tick_hint *hint,
+                                       struct kap_error *err)
 {
     struct kap_registry registry = kap_client_registry;
-    registry.defaults = given.defaults;
+    registry.defaults = options.defaults;
     const struct kap_tick_options opt = { .registry = &registry,
                                           .type = KAP_TASK_INVALID,
                                           .vars = vars,
                                           .is_template = f->is_template,
-                                          .warn = warn,
+                                          .warn = on_script_warning,
                                           .warn_ctx = f };
     struct kap_graph *graph;
     KAP_TRY(kap_tick_eval(script, &opt, &graph, NULL, hint, err));
-    kap_graph_missing_data_warnings(graph, given.config != NULL, caution, f);
-    if (given.pipeline)
+    kap_graph_missing_data_warnings(graph, options.config != NULL, on_missing_data_warning, f);
+    if (options.pipeline)
         print_pipeline(f->path, graph);
     kap_graph_unref(graph);
     return KAP_OK;
 }
 
-static void check_script(struct checked *f, const struct kap_tick_vars *vars)
+static void check_script(struct script_file *f, const struct kap_tick_vars *vars)
 {
     struct kap_tick_script *script;
     struct kap_tick_hint hint = { 0 };
     struct kap_error err;
-    enum kap_status st = kap_program_read(f->path, &f->text, &err);
+    enum kap_status st = kap_program_read_file(f->path, &f->text, &err);
     if (st == KAP_OK)
         st = kap_tick_parse(kap_buf_str(&f->text), &script, &err);
     if (st == KAP_OK) {
-        st = evaluate(f, script, vars, &hint, &err);
+        st = evaluate_script(f, script, vars, &hint, &err);
         kap_tick_script_free(script);
     }
     if (st == KAP_OK)
         return;
-    f->mistakes++;
-    report(f, "error", err.msg, &hint);
+    f->nerrors++;
+    print_message(f, "error", err.msg, &hint);
 }
 
 /* --- definitions --- */
@@ -179,23 +181,23 @@ struct check_run {
     struct kap_config *config; /* NULL: none is given */
     struct kap_tick_vars vars;
     struct definitions files; /* that are given one by one */
-    size_t mistakes;
+    size_t nerrors;
 };
 
 static void report_file(struct check_run *r, const char *path, bool is_error, const char *message)
 {
-    report(&(struct checked){ .path = path }, is_error ? "error" : "warning", message, NULL);
-    r->mistakes += is_error;
+    print_message(&(struct script_file){ .path = path }, is_error ? "error" : "warning", message, NULL);
+    r->nerrors += is_error;
 }
 
-static bool is_tree(const char *path)
+static bool is_yaml_or_json(const char *path)
 {
     const struct kap_str s = kap_str(path);
     return kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") || kap_str_has_extension(s, ".json");
 }
 
 /* The mistakes within a file that is a script have been shown with their lines. */
-static void validate(struct check_run *r, const struct definitions *all, json_t *sections)
+static void validate_definitions(struct check_run *r, const struct definitions *all, json_t *sections)
 {
     json_t *proposal = findings_make_proposal(all, true), *finding;
     json_object_set(proposal, "configures", sections);
@@ -205,17 +207,18 @@ static void validate(struct check_run *r, const struct definitions *all, json_t 
     size_t i;
     json_array_foreach(all->rules.warnings, i, finding)
     {
-        const bool is_error = given.strict && !json_is_true(json_object_get(finding, "harmless"));
+        const bool is_error = options.strict && !json_is_true(json_object_get(finding, "harmless"));
         report_file(r, kap_json_get_cstr(finding, "place"), is_error, kap_json_get_cstr(finding, "message"));
     }
     json_array_foreach(findings, i, finding)
     {
         const struct definition *d = findings_find_subject(all, finding);
-        const bool is_error = given.strict || finding_is_error(finding);
-        if (!d || (!d->is_rule && !is_tree(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
+        const bool is_error = options.strict || finding_is_error(finding);
+        if (!d ||
+            (!d->is_rule && !is_yaml_or_json(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
             continue;
         finding_print(finding, d->path, is_error ? "error" : "warning");
-        r->mistakes += is_error;
+        r->nerrors += is_error;
     }
     json_decref(findings);
     json_decref(proposal);
@@ -230,7 +233,7 @@ static void check_folder(struct check_run *r, const char *dir, const char *name,
     const int n = scandir(folder, &entries, NULL, alphasort);
     for (int i = 0; i < n; i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
-        if (is_tree(path) && apply_check_file(name, path, &err) != KAP_OK)
+        if (is_yaml_or_json(path) && apply_check_file(name, path, &err) != KAP_OK)
             report_file(r, path, true, err.msg);
         json_array_append_new(names, json_stringn(entries[i]->d_name, strcspn(entries[i]->d_name, "@.")));
         free(entries[i]);
@@ -240,7 +243,7 @@ static void check_folder(struct check_run *r, const char *dir, const char *name,
 
 static void report_misnamed(void *run, const char *path, const char *message)
 {
-    report_file(run, path, given.strict, message);
+    report_file(run, path, options.strict, message);
 }
 
 static void check_directory(struct check_run *r, const char *dir)
@@ -252,24 +255,24 @@ static void check_directory(struct check_run *r, const char *dir)
         return;
     }
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
-        if (all.ignored[kind])
-            report_file(r, all.ignored[kind], given.strict, DEFINITIONS_IN_SUBFOLDER);
-    if (all.rules.ignored)
-        report_file(r, all.rules.ignored, given.strict, DEFINITIONS_IN_SUBFOLDER);
+        if (all.nested_file[kind])
+            report_file(r, all.nested_file[kind], options.strict, DEFINITIONS_IN_SUBFOLDER);
+    if (all.rules.nested_file)
+        report_file(r, all.rules.nested_file, options.strict, DEFINITIONS_IN_SUBFOLDER);
     definitions_find_misnamed(dir, report_misnamed, r);
     for (size_t i = 0; i < all.n; i++) {
-        struct checked f = { .path = all.v[i].path, .is_template = all.v[i].kind == DEFINITION_TEMPLATE };
-        if (!all.v[i].is_rule && !is_tree(f.path))
+        struct script_file f = { .path = all.v[i].path, .is_template = all.v[i].kind == DEFINITION_TEMPLATE };
+        if (!all.v[i].is_rule && !is_yaml_or_json(f.path))
             check_script(&f, NULL);
-        if (all.v[i].error && f.mistakes == 0)
+        if (all.v[i].error && f.nerrors == 0)
             report_file(r, f.path, true, all.v[i].error);
-        r->mistakes += f.mistakes;
+        r->nerrors += f.nerrors;
         kap_buf_done(&f.text);
     }
     json_t *sections = json_array();
     check_folder(r, dir, "config", sections);
     check_folder(r, dir, "users", NULL);
-    validate(r, &all, sections);
+    validate_definitions(r, &all, sections);
     json_decref(sections);
     definitions_done(&all);
 }
@@ -283,13 +286,14 @@ static void add_task(struct check_run *r, const char *path, json_t *body)
 
 static bool is_in_folder(const char *path, const char *folder)
 {
-    KAP_AUTO_FREE char *whole = realpath(path, NULL), *end = kap_asprintf("/%s", folder);
-    return whole && kap_str_has_suffix(kap_strn(whole, (size_t)(strrchr(whole, '/') - whole)), kap_str(end));
+    KAP_AUTO_FREE char *real_path = realpath(path, NULL), *end = kap_asprintf("/%s", folder);
+    return real_path &&
+           kap_str_has_suffix(kap_strn(real_path, (size_t)(strrchr(real_path, '/') - real_path)), kap_str(end));
 }
 
 /* The members of the first document tell the kind of a single file, or else its folder does. */
-static enum kap_status add_tree(struct check_run *r, const char *path, struct kap_str text, const json_t *first,
-                                struct kap_error *err)
+static enum kap_status add_yaml_file(struct check_run *r, const char *path, struct kap_str text, const json_t *first,
+                                     struct kap_error *err)
 {
     json_t *task;
     if (json_object_get(first, "template-id") || json_object_get(first, "script")) {
@@ -319,19 +323,19 @@ static enum kap_status add_tree(struct check_run *r, const char *path, struct ka
     return KAP_OK;
 }
 
-static void check_tree(struct check_run *r, const char *path)
+static void check_yaml_file(struct check_run *r, const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     json_t *documents = NULL;
     const size_t before = r->files.n;
-    const enum kap_status st = kap_program_read(path, &text, &err);
+    const enum kap_status st = kap_program_read_file(path, &text, &err);
     if (st == KAP_OK && kap_task_file_is_test(path, kap_buf_str(&text)))
         return;
     if (st == KAP_OK && rules_recognize_file(path, kap_buf_str(&text)))
         rules_add_file(&r->files, path);
     else if (st != KAP_OK || kap_handler_file_read(kap_buf_str(&text), &documents, &err) != KAP_OK ||
-             add_tree(r, path, kap_buf_str(&text), json_array_get(documents, 0), &err) != KAP_OK)
+             add_yaml_file(r, path, kap_buf_str(&text), json_array_get(documents, 0), &err) != KAP_OK)
         report_file(r, path, true, err.msg);
     for (size_t i = before; i < r->files.n; i++)
         if (r->files.v[i].error)
@@ -341,11 +345,11 @@ static void check_tree(struct check_run *r, const char *path)
 
 static void check_single_script(struct check_run *r, const char *path)
 {
-    struct checked f = { .path = path, .is_template = given.is_template };
+    struct script_file f = { .path = path, .is_template = options.is_template };
     struct kap_json_tree tree;
     struct kap_json j;
     check_script(&f, &r->vars);
-    r->mistakes += f.mistakes;
+    r->nerrors += f.nerrors;
     if (!f.is_template) {
         kap_json_tree_init(&j, &tree);
         kap_json_object(&j);
@@ -364,46 +368,46 @@ static int check_paths(struct check_run *r, char **paths, size_t n)
     for (size_t i = 0; i < n; i++) {
         if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
             check_directory(r, paths[i]);
-        else if (is_tree(paths[i]) || kap_rule_file_has_extension(paths[i]))
-            check_tree(r, paths[i]);
+        else if (is_yaml_or_json(paths[i]) || kap_rule_file_has_extension(paths[i]))
+            check_yaml_file(r, paths[i]);
         else
             check_single_script(r, paths[i]);
     }
     definitions_sort(&r->files);
-    validate(r, &r->files, NULL);
+    validate_definitions(r, &r->files, NULL);
     definitions_done(&r->files);
-    return r->mistakes > 0;
+    return r->nerrors > 0;
 }
 
-static int check(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_check(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 0)
-        return kap_command_misused(self, "Must provide at least one file.");
-    if (given.pipeline && strcmp(given.pipeline, "dot") != 0 && strcmp(given.pipeline, "json") != 0)
-        return kap_command_misused(self, "-pipeline is dot or json.");
+        return kap_command_usage_error(self, "Must provide at least one file.");
+    if (options.pipeline && strcmp(options.pipeline, "dot") != 0 && strcmp(options.pipeline, "json") != 0)
+        return kap_command_usage_error(self, "-pipeline is dot or json.");
     struct check_run r = { 0 };
     const bool is_ready = read_config(&r.config, &err) == KAP_OK && read_vars(&r.vars, &err) == KAP_OK;
-    const int code = is_ready ? check_paths(&r, args, n) : kap_program_failed(&err);
+    const int code = is_ready ? check_paths(&r, args, n) : kap_program_report_error(&err);
     kap_tick_vars_done(&r.vars);
     kap_config_free(r.config);
     return code;
 }
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "config", &given.config,
+    { KAP_FLAG_STRING, "config", &options.config,
       "A kapacitor.conf: warn of services and of options of [task] that it lacks." },
-    { KAP_FLAG_STRING, "pipeline", &given.pipeline, "Show the pipeline of each valid file: dot or json." },
-    { KAP_FLAG_BOOL, "strict", &given.strict, "Warnings are errors." },
-    { KAP_FLAG_BOOL, "template", &given.is_template, "The files are templates: vars need no values." },
-    { KAP_FLAG_STRING, "vars", &given.vars, "A YAML or JSON file with the values of vars." },
+    { KAP_FLAG_STRING, "pipeline", &options.pipeline, "Show the pipeline of each valid file: dot or json." },
+    { KAP_FLAG_BOOL, "strict", &options.strict, "Warnings are errors." },
+    { KAP_FLAG_BOOL, "template", &options.is_template, "The files are templates: vars need no values." },
+    { KAP_FLAG_STRING, "vars", &options.vars, "A YAML or JSON file with the values of vars." },
     { 0 },
 };
 
 const struct kap_command kap_check_commands[] = {
     { "check", "Check scripts, other definitions, or a directory for apply, without a server. Errors give exit code 1.",
-      "[options] FILE|DIR..", flags, check, "<files>" },
+      "[options] FILE|DIR..", flags, run_check, "<files>" },
     { 0 },
 };

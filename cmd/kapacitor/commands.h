@@ -14,12 +14,12 @@ struct kap_command {
     int (*run)(struct kap_client *c, const struct kap_command *self, char **args, size_t n);
     /* For completion: the words that may come next, with blanks between them; "<tasks>" stands for IDs that a server
      * lists, "<files>" for files. NULL: none. */
-    const char *words;
+    const char *completions;
 };
 
-extern const struct kap_command kap_define_commands[], kap_change_commands[], kap_check_commands[], kap_test_commands[],
-    kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_insight_commands[],
-    kap_server_commands[], kap_alert_commands[], kap_open_alert_commands[], kap_replay_commands[],
+extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_check_commands[], kap_test_commands[],
+    kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_explain_commands[],
+    kap_server_commands[], kap_delivery_commands[], kap_open_alert_commands[], kap_replay_commands[],
     kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_token_commands[],
     kap_compare_commands[], kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[],
     kap_silence_commands[];
@@ -31,13 +31,13 @@ void kap_completion_fish(struct kap_buf *out);
 extern const struct kap_command *const kap_command_groups[];
 
 /* Says what is missing and how the command is used; returns KAP_EXIT_ARGUMENTS. */
-int kap_command_misused(const struct kap_command *self, const char *what);
+int kap_command_usage_error(const struct kap_command *self, const char *what);
 void kap_command_help(const struct kap_command *self, struct kap_buf *out);
 /* Shows the error in a script: the line that the message or the script itself names, with a caret, and a
  * suggestion. The script is evaluated here again; if a server found another error, its message counts. */
-void kap_command_show_mistake(struct kap_str script, const char *message, bool is_template);
+void kap_command_show_script_error(struct kap_str script, const char *message, bool is_template);
 /* The same where the stock client ends with 3: how it is used, and "Error: ..". */
-int kap_command_incomplete(const struct kap_command *self, const char *what);
+int kap_command_missing_argument(const struct kap_command *self, const char *what);
 /* For flags: { KAP_FLAG_BOOL, "json", .. } */
 extern bool kap_command_json;
 #define KAP_JSON_FLAG \
@@ -54,8 +54,8 @@ int kap_command_print(const struct kap_buf *out);
 /* All objects of a list ("/tasks", "tasks") that fit one of the patterns (none: all), page by page; `query`
  * is
  * "&fields=.." or "". Owned array. */
-enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *member, char **patterns, size_t n,
-                                 const char *query, json_t **ret, struct kap_error *err);
+enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *list_key, char **patterns,
+                                 size_t n, const char *query, json_t **ret, struct kap_error *err);
 /* To be called after a PATCH of the task at `path` with "reload". Kapacitor 1.x ignores that field, and has no versions
  * of tasks: there the task is disabled and enabled. */
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);

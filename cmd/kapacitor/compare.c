@@ -14,12 +14,13 @@
 
 #include <stdio.h>
 
-#define LAST_NS (24 * KAP_HOUR)
-#define NEAR_NS (10 * KAP_S) /* times that differ by less are equal: batch tasks do not query at the same moment */
-#define SHIFT_NS (10 * KAP_MINUTE) /* the same change at another time, if not further away */
-#define EVERY_NS (10 * KAP_S)
+#define DEFAULT_LAST_NS (24 * KAP_HOUR)
+#define DEFAULT_NEAR_NS \
+    (10 * KAP_S) /* times that differ by less are equal: batch tasks do not query at the same moment */
+#define MAX_SHIFT_NS (10 * KAP_MINUTE) /* the same change at another time, if not further away */
+#define DEFAULT_EVERY_NS (10 * KAP_S)
 
-static const char *last, *near, *collect, *every, *lasting;
+static const char *last, *near, *collect, *every, *collect_for;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "last", &last, "How far back alerts are compared. Default: 24h." },
     { KAP_FLAG_STRING, "near", &near, "Times that differ by less are equal. Default: 10s." },
@@ -27,7 +28,7 @@ static const struct kap_flag flags[] = {
       "Do not compare: write the changes of a server's alerts to this file until interrupted. For a Kapacitor of "
       "InfluxData, which keeps no history." },
     { KAP_FLAG_STRING, "every", &every, "With -collect: how often the server is asked. Default: 10s." },
-    { KAP_FLAG_STRING, "for", &lasting, "With -collect: end after this time." },
+    { KAP_FLAG_STRING, "for", &collect_for, "With -collect: end after this time." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -36,28 +37,28 @@ static const struct kap_flag flags[] = {
 
 struct side {
     const char *name;          /* the argument */
-    char *shown;               /* without credentials */
+    char *display_name;        /* without credentials */
     struct kap_client *client; /* NULL: a file */
-    struct changes all;
-    bool *used;           /* for each change: the other side has it */
-    struct kap_map *seen; /* IDs, levels and times of those */
-    json_t *publishers;   /* {TOPIC: [TASK, ..]}; NULL: not needed yet */
+    struct changes changes;
+    bool *is_paired;               /* for each change: the other side has it */
+    struct kap_map *paired_events; /* IDs, levels and times of those */
+    json_t *publishers;            /* {TOPIC: [TASK, ..]}; NULL: not needed yet */
 };
 
 struct difference {
-    const struct change *have[2]; /* NULL: that side has none */
+    const struct change *changes[2]; /* NULL: that side has none */
     char *reason;
 };
 
 struct comparison {
     struct side sides[2];
     int64_t from_ns, to_ns, near_ns;
-    struct difference *v;
-    size_t n, cap, equal;
+    struct difference *differences;
+    size_t n, cap, nequal;
 };
 
 /* "http://user:password@host:9092/?p=x" is host:9092. */
-static char *shown_name(const char *name)
+static char *make_display_name(const char *name)
 {
     const struct kap_str shown = kap_url_is_http(kap_str(name)) ? kap_url_split_leniently(kap_str(name)).address
                                                                 : kap_str(name);
@@ -66,61 +67,61 @@ static char *shown_name(const char *name)
 
 static enum kap_status open_side(struct side *s, int64_t from_ns, int64_t to_ns, struct kap_error *err)
 {
-    s->shown = shown_name(s->name);
+    s->display_name = make_display_name(s->name);
     if (!kap_url_is_http(kap_str(s->name)))
-        return changes_read(s->name, &s->all, err);
+        return changes_read(s->name, &s->changes, err);
     KAP_TRY(kap_program_connect(s->name, false, &s->client, err));
-    const enum kap_status st = changes_fetch(s->client, from_ns, to_ns, &s->all, err);
+    const enum kap_status st = changes_fetch(s->client, from_ns, to_ns, &s->changes, err);
     return st == KAP_ENOTFOUND
                ? kap_fail(err, st,
                           "%s keeps no history of alerts: let kapacitor compare -collect FILE URL run for a day, and "
                           "compare FILE then",
-                          s->shown)
+                          s->display_name)
                : st;
 }
 
 static void close_side(struct side *s)
 {
-    changes_done(&s->all);
+    changes_done(&s->changes);
     kap_client_free(s->client);
-    kap_map_free(s->seen);
+    kap_map_free(s->paired_events);
     json_decref(s->publishers);
-    kap_free(s->used);
-    kap_free(s->shown);
+    kap_free(s->is_paired);
+    kap_free(s->display_name);
 }
 
 /* --- why they differ --- */
 
 /* What is known of a task; NULL: nothing. */
-static const struct definition *task_of(struct side *s, const char *id)
+static const struct definition *find_task(struct side *s, const char *id)
 {
     struct kap_error err;
-    if (s->client && !s->all.has_tasks)
-        s->all.has_tasks = definitions_fetch_tasks(s->client, &s->all.tasks, &err) == KAP_OK;
-    return s->all.has_tasks && *id ? definitions_find(&s->all.tasks, DEFINITION_TASK, id) : NULL;
+    if (s->client && !s->changes.has_tasks)
+        s->changes.has_tasks = definitions_fetch_tasks(s->client, &s->changes.tasks, &err) == KAP_OK;
+    return s->changes.has_tasks && *id ? definitions_find(&s->changes.tasks, DEFINITION_TASK, id) : NULL;
 }
 
-static const char *member(const struct definition *d, const char *key)
+static const char *get_string_field(const struct definition *d, const char *key)
 {
     const char *s = json_string_value(json_object_get(d->body, key));
     return s ? s : "";
 }
 
 /* Why a side may lack an alert of the task, or have it differently. NULL: the tasks are equal or unknown. */
-static char *blame_task(struct comparison *c, const char *id)
+static char *explain_by_task(struct comparison *c, const char *id)
 {
-    const struct definition *tasks[2] = { task_of(&c->sides[0], id), task_of(&c->sides[1], id) };
+    const struct definition *tasks[2] = { find_task(&c->sides[0], id), find_task(&c->sides[1], id) };
     for (int i = 0; i < 2 && *id; i++) {
-        if (c->sides[i].all.has_tasks && !tasks[i])
-            return kap_asprintf("%s has no task %s", c->sides[i].shown, id);
-        if (tasks[i] && strcmp(member(tasks[i], "status"), "disabled") == 0)
-            return kap_asprintf("task %s is disabled at %s", id, c->sides[i].shown);
+        if (c->sides[i].changes.has_tasks && !tasks[i])
+            return kap_asprintf("%s has no task %s", c->sides[i].display_name, id);
+        if (tasks[i] && strcmp(get_string_field(tasks[i], "status"), "disabled") == 0)
+            return kap_asprintf("task %s is disabled at %s", id, c->sides[i].display_name);
     }
-    KAP_AUTO_BUF struct kap_buf why = { 0 };
-    if (!tasks[0] || !tasks[1] || definition_is_same(tasks[0], tasks[1], "", &why))
+    KAP_AUTO_BUF struct kap_buf diff = { 0 };
+    if (!tasks[0] || !tasks[1] || definition_is_same(tasks[0], tasks[1], "", &diff))
         return NULL;
-    why.p[strcspn(why.p, ":")] = '\0'; /* the first member that differs */
-    return kap_asprintf("task %s has another %s", id, strcmp(why.p, "dbrps") == 0 ? "database" : why.p);
+    diff.p[strcspn(diff.p, ":")] = '\0'; /* the first member that differs */
+    return kap_asprintf("task %s has another %s", id, strcmp(diff.p, "dbrps") == 0 ? "database" : diff.p);
 }
 
 static void add_publisher(json_t *publishers, const struct definition *task)
@@ -133,7 +134,7 @@ static void add_publisher(json_t *publishers, const struct definition *task)
                                               .type = KAP_TASK_INVALID,
                                               .vars = &vars };
     const bool is_valid = kap_tick_vars_from_json(json_object_get(task->body, "vars"), &vars, &err) == KAP_OK &&
-                          kap_tick_parse(kap_str(member(task, "script")), &script, &err) == KAP_OK &&
+                          kap_tick_parse(kap_str(get_string_field(task, "script")), &script, &err) == KAP_OK &&
                           kap_tick_eval(script, &options, &graph, NULL, NULL, &err) == KAP_OK;
     for (size_t i = 0; is_valid && i < graph->n; i++) {
         const struct kap_graph_node *n = graph->nodes[i];
@@ -152,18 +153,18 @@ static void add_publisher(json_t *publishers, const struct definition *task)
 
 /* A collected change of a named topic does not say which task has raised it, so each task of that topic is a candidate.
  * Sets the task of the change if one is to blame. */
-static char *blame_publishers(struct comparison *c, struct side *s, struct change *one)
+static char *explain_by_publishers(struct comparison *c, struct side *s, struct change *one)
 {
     if (!s->publishers) {
         s->publishers = json_object();
-        for (size_t i = 0; i < s->all.tasks.n; i++)
-            if (s->all.tasks.v[i].kind == DEFINITION_TASK)
-                add_publisher(s->publishers, &s->all.tasks.v[i]);
+        for (size_t i = 0; i < s->changes.tasks.n; i++)
+            if (s->changes.tasks.v[i].kind == DEFINITION_TASK)
+                add_publisher(s->publishers, &s->changes.tasks.v[i]);
     }
     const json_t *tasks = json_object_get(s->publishers, one->topic);
     for (size_t i = 0; i < json_array_size(tasks); i++) {
         const char *id = json_string_value(json_array_get(tasks, i));
-        char *reason = blame_task(c, id);
+        char *reason = explain_by_task(c, id);
         if (!reason)
             continue;
         kap_free(one->task);
@@ -175,11 +176,11 @@ static char *blame_publishers(struct comparison *c, struct side *s, struct chang
 
 static void add_difference(struct comparison *c, const struct change *a, const struct change *b, char *reason)
 {
-    KAP_GROW(c->v, c->cap, c->n + 1);
-    c->v[c->n++] = (struct difference){ { a, b }, reason };
+    KAP_GROW(c->differences, c->cap, c->n + 1);
+    c->differences[c->n++] = (struct difference){ { a, b }, reason };
 }
 
-static const char *known_task(const struct change *a, const struct change *b)
+static const char *get_task_id(const struct change *a, const struct change *b)
 {
     return a && *a->task ? a->task : b ? b->task : "";
 }
@@ -187,31 +188,31 @@ static const char *known_task(const struct change *a, const struct change *b)
 /* --- pairing --- */
 
 /* "main:TASK:alert2", the topic of an alert node. */
-static bool is_of_node(const char *topic)
+static bool is_alert_node_topic(const char *topic)
 {
     return strchr(topic, ':') != NULL;
 }
 
-static void name_event(const struct change *c, bool of_node, struct kap_buf *out)
+static void make_event_key(const struct change *c, bool is_node_topic, struct kap_buf *out)
 {
-    kap_buf_addf(out, "%s%c%d %d %lld", c->id, 0, of_node, c->level, (long long)c->time_ns);
+    kap_buf_addf(out, "%s%c%d %d %lld", c->id, 0, is_node_topic, c->level, (long long)c->time_ns);
 }
 
-static void pair(struct comparison *c, const struct change *a, const struct change *b)
+static void pair_changes(struct comparison *c, const struct change *a, const struct change *b)
 {
     const struct change *both[2] = { a, b };
     for (int i = 0; i < 2; i++) {
         KAP_AUTO_BUF struct kap_buf name = { 0 };
-        c->sides[i].used[both[i] - c->sides[i].all.v] = true;
-        name_event(both[i], is_of_node(both[i]->topic), &name);
-        kap_map_put(c->sides[i].seen, kap_buf_str(&name), c);
+        c->sides[i].is_paired[both[i] - c->sides[i].changes.v] = true;
+        make_event_key(both[i], is_alert_node_topic(both[i]->topic), &name);
+        kap_map_put(c->sides[i].paired_events, kap_buf_str(&name), c);
     }
     const int64_t shift_ns = b->time_ns - a->time_ns;
     if (a->level == b->level && llabs(shift_ns) <= c->near_ns) {
-        c->equal++;
+        c->nequal++;
         return;
     }
-    char *reason = blame_task(c, known_task(a, b));
+    char *reason = explain_by_task(c, get_task_id(a, b));
     if (!reason && a->level == b->level) {
         KAP_AUTO_BUF struct kap_buf time = { 0 };
         kap_duration_format_go(&time, llabs(shift_ns) / KAP_MS * KAP_MS);
@@ -221,7 +222,7 @@ static void pair(struct comparison *c, const struct change *a, const struct chan
 }
 
 /* The changes of one alert on one side, in the order of time. */
-struct row {
+struct timeline {
     const struct change **v;
     size_t n, cap;
 };
@@ -231,24 +232,25 @@ static bool is_near(const struct change *a, const struct change *b, int64_t most
     return a && b && llabs(b->time_ns - a->time_ns) <= most_ns;
 }
 
-static const struct change *at(const struct row *r, size_t i)
+static const struct change *get_change(const struct timeline *r, size_t i)
 {
     return i < r->n ? r->v[i] : NULL;
 }
 
 /* Changes of equal levels belong together, those of other levels only if neither has a better partner next. */
-static void pair_rows(struct comparison *c, const struct row *a, const struct row *b)
+static void pair_timelines(struct comparison *c, const struct timeline *a, const struct timeline *b)
 {
     for (size_t i = 0, k = 0; i < a->n && k < b->n;) {
-        const struct change *x = a->v[i], *y = b->v[k], *next_x = at(a, i + 1), *next_y = at(b, k + 1);
-        const bool x_later = is_near(next_x, y, c->near_ns) && next_x->level == y->level;
-        const bool y_later = is_near(x, next_y, c->near_ns) && x->level == next_y->level;
-        const bool same = x->level == y->level && is_near(x, y, SHIFT_NS);
-        if (is_near(x, y, c->near_ns) ? same || (!x_later && !y_later) : same && !x_later && !y_later) {
-            pair(c, x, y);
+        const struct change *x = a->v[i], *y = b->v[k], *next_x = get_change(a, i + 1), *next_y = get_change(b, k + 1);
+        const bool next_x_fits_y = is_near(next_x, y, c->near_ns) && next_x->level == y->level;
+        const bool next_y_fits_x = is_near(x, next_y, c->near_ns) && x->level == next_y->level;
+        const bool is_same_change = x->level == y->level && is_near(x, y, MAX_SHIFT_NS);
+        if (is_near(x, y, c->near_ns) ? is_same_change || (!next_x_fits_y && !next_y_fits_x)
+                                      : is_same_change && !next_x_fits_y && !next_y_fits_x) {
+            pair_changes(c, x, y);
             i++;
             k++;
-        } else if (x_later || (!y_later && x->time_ns <= y->time_ns)) {
+        } else if (next_x_fits_y || (!next_y_fits_x && x->time_ns <= y->time_ns)) {
             i++;
         } else {
             k++;
@@ -256,20 +258,20 @@ static void pair_rows(struct comparison *c, const struct row *a, const struct ro
     }
 }
 
-static struct row *row_of(struct kap_map *rows, const struct change *c, bool by_topic)
+static struct timeline *get_timelines(struct kap_map *timelines, const struct change *c, bool by_topic)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%s%c%s", by_topic ? c->topic : "", 0, c->id);
-    struct row *r = kap_map_get(rows, kap_buf_str(&key));
+    struct timeline *r = kap_map_get(timelines, kap_buf_str(&key));
     if (!r) {
-        r = KAP_ARRAY(struct row, 2);
-        kap_map_put(rows, kap_buf_str(&key), r);
+        r = KAP_ARRAY(struct timeline, 2);
+        kap_map_put(timelines, kap_buf_str(&key), r);
     }
     return r;
 }
 
 /* Tasks that use the same ID may change it at the same time, in another order on each side. */
-static int by_time_and_level(const void *a, const void *b)
+static int compare_time_and_level(const void *a, const void *b)
 {
     const struct change *x = *(const struct change *const *)a, *y = *(const struct change *const *)b;
     if (x->time_ns != y->time_ns)
@@ -279,12 +281,12 @@ static int by_time_and_level(const void *a, const void *b)
 
 static void pair_all(struct comparison *c)
 {
-    struct kap_map *rows = kap_map_new();
-    const bool by_topic = c->sides[0].all.has_topics && c->sides[1].all.has_topics;
+    struct kap_map *timelines = kap_map_new();
+    const bool by_topic = c->sides[0].changes.has_topics && c->sides[1].changes.has_topics;
     for (int side = 0; side < 2; side++) {
-        const struct changes *all = &c->sides[side].all;
+        const struct changes *all = &c->sides[side].changes;
         for (size_t i = 0; i < all->n; i++) {
-            struct row *r = &row_of(rows, &all->v[i], by_topic)[side];
+            struct timeline *r = &get_timelines(timelines, &all->v[i], by_topic)[side];
             if (all->v[i].time_ns < c->from_ns || all->v[i].time_ns > c->to_ns)
                 continue;
             KAP_GROW(r->v, r->cap, r->n + 1);
@@ -293,31 +295,31 @@ static void pair_all(struct comparison *c)
     }
     size_t i = 0;
     void *value;
-    while (kap_map_next(rows, &i, NULL, &value)) {
-        struct row *r = value;
+    while (kap_map_next(timelines, &i, NULL, &value)) {
+        struct timeline *r = value;
         for (int side = 0; side < 2; side++)
             if (r[side].n)
-                qsort((void *)r[side].v, r[side].n, sizeof *r[side].v, by_time_and_level);
-        pair_rows(c, &r[0], &r[1]);
+                qsort((void *)r[side].v, r[side].n, sizeof *r[side].v, compare_time_and_level);
+        pair_timelines(c, &r[0], &r[1]);
         kap_free((void *)r[0].v);
         kap_free((void *)r[1].v);
         kap_free(r);
     }
-    kap_map_free(rows);
+    kap_map_free(timelines);
 }
 
 /* --- those without a partner --- */
 
 /* An event may be in the topic of its alert node and in a named one, of which the other server lists one. */
-static bool is_seen(const struct side *s, const struct change *c)
+static bool is_paired_in_other_topic(const struct side *s, const struct change *c)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    name_event(c, !is_of_node(c->topic), &name);
-    return kap_map_get(s->seen, kap_buf_str(&name));
+    make_event_key(c, !is_alert_node_topic(c->topic), &name);
+    return kap_map_get(s->paired_events, kap_buf_str(&name));
 }
 
 /* Did the alert leave this level before the other side, which was asked only now and then, could notice? */
-static bool is_brief(const struct changes *all, size_t i, int64_t every_ns)
+static bool is_short_lived(const struct changes *all, size_t i, int64_t every_ns)
 {
     const struct change *c = &all->v[i];
     for (size_t k = i + 1; k < all->n && all->v[k].time_ns - c->time_ns < every_ns; k++)
@@ -329,106 +331,107 @@ static bool is_brief(const struct changes *all, size_t i, int64_t every_ns)
     return false;
 }
 
-static void report_single(struct comparison *c, int side)
+static void report_unpaired(struct comparison *c, int side)
 {
     struct side *s = &c->sides[side];
-    const int64_t every_ns = c->sides[!side].all.every_ns;
-    for (size_t i = 0; i < s->all.n; i++) {
-        struct change *one = &s->all.v[i];
-        if (s->used[i] || one->time_ns < c->from_ns || one->time_ns > c->to_ns || is_seen(s, one) ||
-            (every_ns && is_brief(&s->all, i, every_ns)))
+    const int64_t every_ns = c->sides[!side].changes.every_ns;
+    for (size_t i = 0; i < s->changes.n; i++) {
+        struct change *one = &s->changes.v[i];
+        if (s->is_paired[i] || one->time_ns < c->from_ns || one->time_ns > c->to_ns ||
+            is_paired_in_other_topic(s, one) || (every_ns && is_short_lived(&s->changes, i, every_ns)))
             continue;
-        char *reason = *one->task ? blame_task(c, one->task) : blame_publishers(c, s, one);
+        char *reason = *one->task ? explain_by_task(c, one->task) : explain_by_publishers(c, s, one);
         if (!reason)
-            reason = kap_asprintf("only at %s", s->shown);
+            reason = kap_asprintf("only at %s", s->display_name);
         add_difference(c, side ? NULL : one, side ? one : NULL, reason);
     }
 }
 
-static int64_t time_of(const struct difference *d)
+static int64_t get_difference_time(const struct difference *d)
 {
-    return d->have[0] ? d->have[0]->time_ns : d->have[1]->time_ns;
+    return d->changes[0] ? d->changes[0]->time_ns : d->changes[1]->time_ns;
 }
 
-static int by_time(const void *a, const void *b)
+static int compare_difference_times(const void *a, const void *b)
 {
-    const int64_t x = time_of(a), y = time_of(b);
+    const int64_t x = get_difference_time(a), y = get_difference_time(b);
     return (x > y) - (x < y);
 }
 
 /* Data of the past, such as those of a replay, are older than the history that they are in. */
-static int64_t known_since(const struct changes *all)
+static int64_t get_known_since(const struct changes *all)
 {
     return all->n ? KAP_MIN(all->since_ns, all->v[0].time_ns) : all->since_ns;
 }
 
-static void compare(struct comparison *c)
+static void find_differences(struct comparison *c)
 {
     int64_t every_ns = 0;
     for (int i = 0; i < 2; i++) {
         struct side *s = &c->sides[i];
-        s->used = KAP_ARRAY(bool, s->all.n + 1);
-        s->seen = kap_map_new();
-        c->from_ns = KAP_MAX(c->from_ns, known_since(&s->all));
-        every_ns = KAP_MAX(every_ns, s->all.every_ns);
+        s->is_paired = KAP_ARRAY(bool, s->changes.n + 1);
+        s->paired_events = kap_map_new();
+        c->from_ns = KAP_MAX(c->from_ns, get_known_since(&s->changes));
+        every_ns = KAP_MAX(every_ns, s->changes.every_ns);
     }
     c->near_ns += every_ns;
     pair_all(c);
-    report_single(c, 0);
-    report_single(c, 1);
+    report_unpaired(c, 0);
+    report_unpaired(c, 1);
     if (c->n)
-        qsort(c->v, c->n, sizeof *c->v, by_time);
+        qsort(c->differences, c->n, sizeof *c->differences, compare_difference_times);
 }
 
 /* --- output --- */
 
-static const char *level_of(const struct change *c)
+static const char *get_level_name(const struct change *c)
 {
     return c ? kap_level_name(c->level) : "-";
 }
 
-static json_t *to_json(const struct comparison *c)
+static json_t *comparison_to_json(const struct comparison *c)
 {
     KAP_AUTO_BUF struct kap_buf from = { 0 }, to = { 0 };
     json_t *list = json_array();
     kap_time_rfc3339nano(&from, c->from_ns);
     kap_time_rfc3339nano(&to, c->to_ns);
     for (size_t i = 0; i < c->n; i++) {
-        const struct difference *d = &c->v[i];
-        const struct change *one = d->have[0] ? d->have[0] : d->have[1];
+        const struct difference *d = &c->differences[i];
+        const struct change *one = d->changes[0] ? d->changes[0] : d->changes[1];
         KAP_AUTO_BUF struct kap_buf time = { 0 };
         kap_time_rfc3339nano(&time, one->time_ns);
         json_t *levels = json_array();
         for (int k = 0; k < 2; k++)
-            json_array_append_new(levels, d->have[k] ? json_string(kap_level_name(d->have[k]->level)) : json_null());
+            json_array_append_new(levels,
+                                  d->changes[k] ? json_string(kap_level_name(d->changes[k]->level)) : json_null());
         json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:o, s:s}", "time", time.p, "topic", one->topic,
-                                              "id", one->id, "task", known_task(d->have[0], d->have[1]), "levels",
-                                              levels, "reason", d->reason));
+                                              "id", one->id, "task", get_task_id(d->changes[0], d->changes[1]),
+                                              "levels", levels, "reason", d->reason));
     }
-    return json_pack("{s:s, s:s, s:I, s:o}", "from", from.p, "to", to.p, "equal", (json_int_t)c->equal, "differences",
+    return json_pack("{s:s, s:s, s:I, s:o}", "from", from.p, "to", to.p, "equal", (json_int_t)c->nequal, "differences",
                      list);
 }
 
-static void to_table(const struct comparison *c, struct kap_buf *out)
+static void format_table(const struct comparison *c, struct kap_buf *out)
 {
     const struct kap_text_column columns[] = {
         { "Time", 0, false, false },
         { "Topic", 0, false, false },
         { "ID", 0, false, false },
-        { c->sides[0].shown, 0, false, false },
-        { c->sides[1].shown, 0, false, false },
+        { c->sides[0].display_name, 0, false, false },
+        { c->sides[1].display_name, 0, false, false },
         { "Reason", 0, false, false },
     };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < c->n; i++) {
-        const struct difference *d = &c->v[i];
-        const struct change *one = d->have[0] ? d->have[0] : d->have[1];
+        const struct difference *d = &c->differences[i];
+        const struct change *one = d->changes[0] ? d->changes[0] : d->changes[1];
         KAP_AUTO_BUF struct kap_buf time = { 0 };
         kap_time_format(&time, one->time_ns, KAP_STR("2006-01-02T15:04:05Z"));
         const char *const cells[] = {
-            time.p, one->topic, one->id, level_of(d->have[0]), level_of(d->have[1]), d->reason
+            time.p, one->topic, one->id, get_level_name(d->changes[0]), get_level_name(d->changes[1]), d->reason
         };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     if (c->n)
         kap_text_table_print(t, out);
@@ -437,24 +440,24 @@ static void to_table(const struct comparison *c, struct kap_buf *out)
     kap_time_format(out, c->from_ns, KAP_STR("2006-01-02T15:04:05Z"));
     kap_buf_adds(out, " to ");
     kap_time_format(out, c->to_ns, KAP_STR("2006-01-02T15:04:05Z"));
-    kap_buf_addf(out, ": %zu changes of alerts are equal, %zu differ\n", c->equal, c->n);
+    kap_buf_addf(out, ": %zu changes of alerts are equal, %zu differ\n", c->nequal, c->n);
 }
 
-static int print(const struct comparison *c)
+static int print_comparison(const struct comparison *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     if (!kap_command_json)
-        to_table(c, &out);
-    const int code = kap_command_json ? kap_command_print_json(to_json(c)) : kap_command_print(&out);
+        format_table(c, &out);
+    const int code = kap_command_json ? kap_command_print_json(comparison_to_json(c)) : kap_command_print(&out);
     return code == 0 && c->n ? KAP_EXIT_FAILED : code;
 }
 
 /* --- the command --- */
 
-static enum kap_status read_duration(const char *flag, const char *text, int64_t usual_ns, int64_t *ret,
+static enum kap_status read_duration(const char *flag, const char *text, int64_t default_ns, int64_t *ret,
                                      struct kap_error *err)
 {
-    *ret = usual_ns;
+    *ret = default_ns;
     if (text && (kap_duration_parse_influx(kap_str(text), ret, NULL) != KAP_OK || *ret <= 0))
         return kap_fail(err, KAP_EINVAL, "-%s: \"%s\" is no duration like 30s or 24h", flag, text);
     return KAP_OK;
@@ -465,43 +468,43 @@ static int run_collect(const char *url)
     struct kap_client *c = NULL;
     struct kap_error err;
     int64_t every_ns, for_ns;
-    enum kap_status st = read_duration("every", every, EVERY_NS, &every_ns, &err);
+    enum kap_status st = read_duration("every", every, DEFAULT_EVERY_NS, &every_ns, &err);
     if (st == KAP_OK)
-        st = read_duration("for", lasting, 0, &for_ns, &err);
+        st = read_duration("for", collect_for, 0, &for_ns, &err);
     if (st == KAP_OK)
         st = kap_program_connect(url, false, &c, &err);
     if (st == KAP_OK)
         st = changes_collect(c, collect, every_ns, for_ns, &err);
     kap_client_free(c);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-static int run(struct kap_client *client, const struct kap_command *self, char **args, size_t n)
+static int run_compare(struct kap_client *client, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     struct comparison c = { .to_ns = kap_clock_wall(&kap_clock_system) };
     int64_t last_ns = 0;
     (void)client; /* both servers are arguments */
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (collect)
-        return n == 1 ? run_collect(args[0]) : kap_command_misused(self, "Must name the server");
+        return n == 1 ? run_collect(args[0]) : kap_command_usage_error(self, "Must name the server");
     if (n != 2)
-        return kap_command_misused(self, "Must name two servers, or files");
-    enum kap_status st = read_duration("last", last, LAST_NS, &last_ns, &err);
+        return kap_command_usage_error(self, "Must name two servers, or files");
+    enum kap_status st = read_duration("last", last, DEFAULT_LAST_NS, &last_ns, &err);
     if (st == KAP_OK)
-        st = read_duration("near", near, NEAR_NS, &c.near_ns, &err);
+        st = read_duration("near", near, DEFAULT_NEAR_NS, &c.near_ns, &err);
     c.from_ns = c.to_ns - last_ns;
     for (int i = 0; i < 2 && st == KAP_OK; i++) {
         c.sides[i].name = args[i];
         st = open_side(&c.sides[i], c.from_ns, c.to_ns, &err);
     }
     if (st == KAP_OK)
-        compare(&c);
-    const int code = st == KAP_OK ? print(&c) : kap_program_failed(&err);
+        find_differences(&c);
+    const int code = st == KAP_OK ? print_comparison(&c) : kap_program_report_error(&err);
     for (size_t i = 0; i < c.n; i++)
-        kap_free(c.v[i].reason);
-    kap_free(c.v);
+        kap_free(c.differences[i].reason);
+    kap_free(c.differences);
     close_side(&c.sides[0]);
     close_side(&c.sides[1]);
     return code;
@@ -513,6 +516,6 @@ const struct kap_command kap_compare_commands[] = {
       "[-every "
       "10s] [-for 24h] URL\n\n"
       "A file was written by -collect, or by the handler log of a server. The exit code is 3 if alerts differ.",
-      flags, run, "<files>" },
+      flags, run_compare, "<files>" },
     { 0 },
 };

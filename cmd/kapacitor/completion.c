@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "commands.h"
 
-static const char head[] =
+static const char bash_head[] =
     "# Completion of kapacitor for bash: source it, or install it as bash-completion's completions/kapacitor.\n"
     "_kapacitor_ids()\n"
     "{\n"
@@ -62,30 +62,31 @@ static const char head[] =
     "        -tick|-vars|-file) _kapacitor_files; return;;\n"
     "    esac\n"
     "    case $command in\n";
-static const char tail[] = "    esac\n"
-                           "    if [[ $command = list || $command = delete ]] && ((last > i + 1)); then\n"
-                           "        words='<'${all[i+1]}'>'\n"
-                           "    fi\n"
-                           "    if [[ $word = -* ]]; then\n"
-                           "        COMPREPLY=($(compgen -W \"$flags\" -- \"$word\"))\n"
-                           "        return\n"
-                           "    fi\n"
-                           "    case $words in\n"
-                           "        '<files>') _kapacitor_files;;\n"
-                           "        '<topic-handlers>') _kapacitor_offer < <(_kapacitor_ids topics);;\n"
-                           "        '<'*'>') words=${words#<}; _kapacitor_offer < <(_kapacitor_ids \"${words%>}\");;\n"
-                           "        *) COMPREPLY=($(compgen -W \"$words\" -- \"$word\"));;\n"
-                           "    esac\n"
-                           "}\n"
-                           "complete -F _kapacitor kapacitor\n";
+static const char bash_tail[] =
+    "    esac\n"
+    "    if [[ $command = list || $command = delete ]] && ((last > i + 1)); then\n"
+    "        words='<'${all[i+1]}'>'\n"
+    "    fi\n"
+    "    if [[ $word = -* ]]; then\n"
+    "        COMPREPLY=($(compgen -W \"$flags\" -- \"$word\"))\n"
+    "        return\n"
+    "    fi\n"
+    "    case $words in\n"
+    "        '<files>') _kapacitor_files;;\n"
+    "        '<topic-handlers>') _kapacitor_offer < <(_kapacitor_ids topics);;\n"
+    "        '<'*'>') words=${words#<}; _kapacitor_offer < <(_kapacitor_ids \"${words%>}\");;\n"
+    "        *) COMPREPLY=($(compgen -W \"$words\" -- \"$word\"));;\n"
+    "    esac\n"
+    "}\n"
+    "complete -F _kapacitor kapacitor\n";
 
-static void add_flags(struct kap_buf *out, const struct kap_flag *flags)
+static void add_flag_names(struct kap_buf *out, const struct kap_flag *flags)
 {
     for (const struct kap_flag *f = flags; f && f->kind != KAP_FLAG_END; f++)
         kap_buf_addf(out, "%s-%s", f == flags ? "" : " ", f->name);
 }
 
-static void add_commands(struct kap_buf *out)
+static void add_command_branches(struct kap_buf *out)
 {
     kap_buf_adds(out, "        '') flags='-url -skipVerify -timeout' words='help");
     for (size_t g = 0; kap_command_groups[g]; g++) {
@@ -100,14 +101,14 @@ static void add_commands(struct kap_buf *out)
     kap_buf_adds(out, "';;\n");
     for (size_t g = 0; kap_command_groups[g]; g++) {
         for (const struct kap_command *c = kap_command_groups[g]; c->name; c++) {
-            kap_buf_addf(out, "        %s) words='%s' flags='", c->name, c->words ? c->words : "");
-            add_flags(out, c->flags);
+            kap_buf_addf(out, "        %s) words='%s' flags='", c->name, c->completions ? c->completions : "");
+            add_flag_names(out, c->flags);
             kap_buf_adds(out, "';;\n");
         }
     }
 }
 
-static int completion(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_completion(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     if (n == 1 && strcmp(args[0], "zsh") == 0) {
@@ -115,17 +116,17 @@ static int completion(struct kap_client *c, const struct kap_command *self, char
     } else if (n == 1 && strcmp(args[0], "fish") == 0) {
         kap_completion_fish(&out);
     } else if (n == 1 && strcmp(args[0], "bash") == 0) {
-        kap_buf_adds(&out, head);
-        add_commands(&out);
-        kap_buf_adds(&out, tail);
+        kap_buf_adds(&out, bash_head);
+        add_command_branches(&out);
+        kap_buf_adds(&out, bash_tail);
     } else {
-        return kap_command_misused(self, "Must specify 'bash', 'zsh' or 'fish'");
+        return kap_command_usage_error(self, "Must specify 'bash', 'zsh' or 'fish'");
     }
     return kap_command_print(&out);
 }
 
 const struct kap_command kap_completion_commands[] = {
     { "completion", "Print a script that completes commands in a shell: source <(kapacitor completion bash).",
-      "bash|zsh|fish", NULL, completion, "bash zsh fish" },
+      "bash|zsh|fish", NULL, run_completion, "bash zsh fish" },
     { 0 },
 };

@@ -55,7 +55,7 @@ static void add_flag_names(struct kap_buf *out, const struct kap_flag *flags)
         kap_buf_addf(out, "%s-%s", f == flags ? "" : " ", f->name);
 }
 
-static void each_command(struct kap_buf *out, void (*fn)(struct kap_buf *out, const struct kap_command *c))
+static void for_each_command(struct kap_buf *out, void (*fn)(struct kap_buf *out, const struct kap_command *c))
 {
     for (size_t g = 0; kap_command_groups[g]; g++) {
         for (const struct kap_command *c = kap_command_groups[g]; c->name; c++)
@@ -68,11 +68,11 @@ static void add_name(struct kap_buf *out, const struct kap_command *c)
     kap_buf_addf(out, " %s", c->name);
 }
 
-static void zsh_command(struct kap_buf *out, const struct kap_command *c)
+static void add_zsh_command(struct kap_buf *out, const struct kap_command *c)
 {
-    const bool is_kind = c->words && c->words[0] == '<';
-    kap_buf_addf(out, "        %s) after=(%s%s%s) flags=(", c->name, is_kind ? "'" : "", c->words ? c->words : "",
-                 is_kind ? "'" : "");
+    const bool is_placeholder = c->completions && c->completions[0] == '<';
+    kap_buf_addf(out, "        %s) after=(%s%s%s) flags=(", c->name, is_placeholder ? "'" : "",
+                 c->completions ? c->completions : "", is_placeholder ? "'" : "");
     add_flag_names(out, c->flags);
     kap_buf_adds(out, ");;\n");
 }
@@ -81,11 +81,11 @@ void kap_completion_zsh(struct kap_buf *out)
 {
     kap_buf_adds(out, zsh_head);
     kap_buf_adds(out, "        '') flags=(-url -skipVerify -timeout) after=(help");
-    each_command(out, add_name);
+    for_each_command(out, add_name);
     kap_buf_adds(out, ");;\n        help) after=(");
-    each_command(out, add_name);
+    for_each_command(out, add_name);
     kap_buf_adds(out, ");;\n");
-    each_command(out, zsh_command);
+    for_each_command(out, add_zsh_command);
     kap_buf_adds(out, zsh_tail);
 }
 
@@ -102,7 +102,7 @@ static const char fish_head[] =
     "complete -c kapacitor -n __fish_use_subcommand -o skipVerify -d 'Do not check its certificate.'\n";
 
 /* Within single quotes. */
-static void add_quoted(struct kap_buf *out, const char *text)
+static void add_escaped(struct kap_buf *out, const char *text)
 {
     for (; *text; text++) {
         if (*text == '\'' || *text == '\\')
@@ -111,30 +111,30 @@ static void add_quoted(struct kap_buf *out, const char *text)
     }
 }
 
-static void fish_command(struct kap_buf *out, const struct kap_command *c)
+static void add_fish_command(struct kap_buf *out, const struct kap_command *c)
 {
     kap_buf_addf(out, "complete -c kapacitor -n __fish_use_subcommand -a %s -d '", c->name);
-    add_quoted(out, c->summary);
+    add_escaped(out, c->summary);
     kap_buf_adds(out, "'\n");
     for (const struct kap_flag *f = c->flags; f && f->kind != KAP_FLAG_END; f++) {
         kap_buf_addf(out, "complete -c kapacitor -n '__fish_seen_subcommand_from %s' -o %s%s -d '", c->name, f->name,
                      f->kind == KAP_FLAG_BOOL ? "" : " -r");
-        add_quoted(out, f->doc);
+        add_escaped(out, f->doc);
         kap_buf_adds(out, "'\n");
     }
-    if (!c->words)
+    if (!c->completions)
         return;
     kap_buf_addf(out, "complete -c kapacitor -n '__fish_seen_subcommand_from %s' ", c->name);
-    if (strcmp(c->words, "<files>") == 0)
+    if (strcmp(c->completions, "<files>") == 0)
         kap_buf_adds(out, "-F\n");
-    else if (c->words[0] == '<')
-        kap_buf_addf(out, "-a '(__kapacitor_ids %.*s)'\n", (int)strlen(c->words) - 2, c->words + 1);
+    else if (c->completions[0] == '<')
+        kap_buf_addf(out, "-a '(__kapacitor_ids %.*s)'\n", (int)strlen(c->completions) - 2, c->completions + 1);
     else
-        kap_buf_addf(out, "-a '%s'\n", c->words);
+        kap_buf_addf(out, "-a '%s'\n", c->completions);
 }
 
 void kap_completion_fish(struct kap_buf *out)
 {
     kap_buf_adds(out, fish_head);
-    each_command(out, fish_command);
+    for_each_command(out, add_fish_command);
 }

@@ -25,7 +25,7 @@ static const char differences[] =
 
 static struct {
     bool force;
-} given;
+} options;
 
 /* --- converting --- */
 
@@ -34,23 +34,23 @@ static void index_by_name(struct conversion *cv, const char *list, struct kap_ma
     for (struct node *n = node_take_first(cv, cv->root, list, NODE_LIST); n; n = n->next) {
         const char *name = node_take_text(cv, node_use(cv, n, NODE_MAP), "name");
         if (!*name)
-            convert_refuse(cv, n, "the name is missing; a name like null needs quotes");
+            convert_report_error(cv, n, "the name is missing; a name like null needs quotes");
         else if (kap_map_put(into, kap_str(name), n))
-            convert_refuse(cv, n, "the name \"%s\" is used twice", name);
+            convert_report_error(cv, n, "the name \"%s\" is used twice", name);
     }
 }
 
 /* Alertmanager validates these also if no route uses them. */
-static void validate_named(struct conversion *cv)
+static void validate_named_items(struct conversion *cv)
 {
-    const struct route_use no_route = { "", "" };
+    const struct route_info no_route = { "", "" };
     void *n;
-    cv->is_dry = true;
+    cv->is_dry_run = true;
     for (size_t i = 0; kap_map_next(cv->receivers, &i, NULL, &n);)
         convert_receiver(cv, n, &no_route);
     for (size_t i = 0; kap_map_next(cv->intervals, &i, NULL, &n);)
         convert_check_interval(cv, n);
-    cv->is_dry = false;
+    cv->is_dry_run = false;
 }
 
 static enum kap_status convert_file(struct conversion *cv)
@@ -64,12 +64,12 @@ static enum kap_status convert_file(struct conversion *cv)
     index_by_name(cv, "mute_time_intervals", cv->intervals);
     index_by_name(cv, "time_intervals", cv->intervals);
     convert_read_templates(cv);
-    validate_named(cv);
+    validate_named_items(cv);
     convert_routes(cv);
     convert_inhibitions(cv);
     convert_global(cv);
     for (size_t i = 0; kap_map_next(cv->receivers, &i, &name, &receiver);)
-        if (((struct node *)receiver)->is_idle)
+        if (((struct node *)receiver)->is_unreached)
             convert_note(cv, receiver, "no route sends alerts to %.*s, so it is left out", KAP_STR_ARG(name));
     convert_report_unused(cv);
     return cv->error.status;
@@ -88,7 +88,7 @@ static void find_earlier_files(const char *dir, const char *name, json_t *paths)
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         struct kap_error ignored;
-        if (kap_str_has_extension(kap_str(path), ".yaml") && kap_program_read(path, &text, &ignored) == KAP_OK &&
+        if (kap_str_has_extension(kap_str(path), ".yaml") && kap_program_read_file(path, &text, &ignored) == KAP_OK &&
             kap_str_has_prefix(kap_buf_str(&text), KAP_STR(HEADING)))
             json_object_set_new_nocheck(paths, path, json_true());
     }
@@ -102,7 +102,7 @@ static enum kap_status check_paths(struct conversion *cv, const char *dir, json_
         if (access(path, F_OK) == 0 && !json_object_get(earlier, path))
             return kap_fail(err, KAP_EEXIST, "%s exists, and convert has not written it: move it away", path);
     }
-    if (json_object_size(earlier) && !given.force)
+    if (json_object_size(earlier) && !options.force)
         return kap_fail(err, KAP_EEXIST, "%s has files of an earlier conversion: -force replaces them", dir);
     return KAP_OK;
 }
@@ -160,9 +160,9 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 2 || !*args[1])
-        return kap_command_misused(self, "Must provide a file and a directory.");
+        return kap_command_usage_error(self, "Must provide a file and a directory.");
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct conversion cv = { args[0],
                              arena,
@@ -175,7 +175,7 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
     if (convert_file(&cv) == KAP_OK && write_files(&cv, args[1], earlier, &cv.error) == KAP_OK)
         code = print_report(&cv, args[1]);
     else
-        (void)kap_program_failed(&cv.error);
+        (void)kap_program_report_error(&cv.error);
     json_decref(earlier);
     json_decref(cv.files);
     json_decref(cv.defines);
@@ -185,7 +185,7 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
 }
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_BOOL, "force", &given.force, "Replace or remove the files that an earlier conversion has written." },
+    { KAP_FLAG_BOOL, "force", &options.force, "Replace or remove the files that an earlier conversion has written." },
     { 0 },
 };
 

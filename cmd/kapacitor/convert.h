@@ -15,13 +15,13 @@ enum node_kind { NODE_NULL, NODE_TEXT, NODE_LIST, NODE_MAP };
 
 struct node {
     enum node_kind kind;
-    const char *key;   /* An item of a list has the key of the list. */
-    const char *shown; /* the key as it is written, which differs for a copy of a global setting */
-    const char *text;  /* "" unless it is a text */
+    const char *key;          /* An item of a list has the key of the list. */
+    const char *original_key; /* the key as it is written, which differs for a copy of a global setting */
+    const char *text;         /* "" unless it is a text */
     size_t line;
     struct node *first, *next; /* its members or items, and its sibling */
     bool is_used;
-    bool is_idle; /* No alert gets here, so only unknown keys below it are reported. */
+    bool is_unreached; /* No alert gets here, so only unknown keys below it are reported. */
 };
 
 struct remark {
@@ -34,19 +34,19 @@ struct conversion {
     const char *path;
     struct kap_arena *arena;
     struct node *root, *global;
-    struct node *embedded; /* the files of a Secret or ConfigMap; NULL: the configuration is a file of its own */
+    struct node *embedded_files; /* the files of a Secret or ConfigMap; NULL: the configuration is a file of its own */
     struct kap_map *receivers, *intervals; /* their nodes by name */
     json_t *defines;                       /* the sources of the site's templates by name */
     json_t *files;                         /* the result: trees by their paths */
     struct remark *remarks;
     size_t nremarks;
-    bool is_dry; /* An unused part is only validated: it yields no files and no remarks. */
+    bool is_dry_run; /* An unused part is only validated: it yields no files and no remarks. */
     struct kap_error error;
 };
 
 /* convert_tree.c */
 void convert_read_file(struct conversion *cv);
-void convert_refuse(struct conversion *cv, const struct node *at, const char *fmt, ...)
+void convert_report_error(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void convert_note(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -71,7 +71,7 @@ const char *node_take_secret(struct conversion *cv, struct node *map, const char
 void node_use_all(struct node *n);
 /* Gives the map an unused copy of the node, which hides a member with that key. */
 void node_add_copy(struct conversion *cv, struct node *map, const char *key, const struct node *from);
-json_t *convert_write_duration(int64_t ns);
+json_t *convert_duration_to_json(int64_t ns);
 
 /* convert_unused.c */
 void convert_report_unused(struct conversion *cv);
@@ -86,12 +86,12 @@ void convert_check_interval(struct conversion *cv, struct node *interval);
 bool convert_hours(struct conversion *cv, struct node *route, json_t *handler);
 
 /* convert_receivers.c */
-struct route_use {
-    const char *match; /* "": all alerts */
-    const char *which; /* these alerts, for people */
-    json_t *settings;  /* of its handlers */
+struct route_info {
+    const char *match;       /* "": all alerts */
+    const char *description; /* these alerts, for people */
+    json_t *settings;        /* of its handlers */
 };
-void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_use *route);
+void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route);
 void convert_global(struct conversion *cv); /* after the receivers */
 
 /* convert_texts.c */

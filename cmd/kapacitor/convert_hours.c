@@ -3,20 +3,20 @@
 
 #include "alerts/silences/time_window.h"
 
-enum { DAYS = 7, MINUTES = 24 * 60 };
+enum { DAYS_PER_WEEK = 7, MINUTES_PER_DAY = 24 * 60 };
 
 struct week {
-    unsigned char days[MINUTES]; /* for each minute of the day, the bits of the weekdays on which it is on */
-    const char *zone;            /* NULL: no interval has needed one yet */
+    unsigned char days[MINUTES_PER_DAY]; /* for each minute of the day, the bits of the weekdays on which it is on */
+    const char *zone;                    /* NULL: no interval has needed one yet */
 };
 
-#define ALL_DAYS ((1U << DAYS) - 1)
+#define ALL_DAYS ((1U << DAYS_PER_WEEK) - 1)
 
 static int find_weekday(struct kap_str name)
 {
-    static const char *const names[DAYS] = { "sunday",   "monday", "tuesday", "wednesday",
-                                             "thursday", "friday", "saturday" };
-    int day = DAYS - 1;
+    static const char *const names[DAYS_PER_WEEK] = { "sunday",   "monday", "tuesday", "wednesday",
+                                                      "thursday", "friday", "saturday" };
+    int day = DAYS_PER_WEEK - 1;
     while (day >= 0 && !kap_str_is_nocase(name, names[day]))
         day--;
     return day;
@@ -31,7 +31,7 @@ static unsigned take_weekdays(struct conversion *cv, struct node *part)
         const int from = find_weekday(kap_strn(n->text, colon)),
                   to = n->text[colon] ? find_weekday(kap_str(n->text + colon + 1)) : from;
         if (!node_use(cv, n, NODE_TEXT) || from < 0 || to < from)
-            convert_refuse(cv, n, "\"%s\" is no day, or range within sunday:saturday", n->text);
+            convert_report_error(cv, n, "\"%s\" is no day, or range within sunday:saturday", n->text);
         else
             days |= (2U << to) - (1U << from);
     }
@@ -44,9 +44,9 @@ static int take_minute(struct conversion *cv, struct node *range, const char *ke
     int64_t hour, minute;
     if (strlen(text) == 5 && text[2] == ':' && kap_str_to_i64(kap_strn(text, 2), &hour) &&
         kap_str_to_i64(kap_str(text + 3), &minute) && hour >= 0 && minute >= 0 && minute < 60 &&
-        hour * 60 + minute <= MINUTES)
+        hour * 60 + minute <= MINUTES_PER_DAY)
         return (int)(hour * 60 + minute);
-    convert_refuse(cv, range, "%s must be a time from 00:00 to 24:00, not \"%s\"", key, text);
+    convert_report_error(cv, range, "%s must be a time from 00:00 to 24:00, not \"%s\"", key, text);
     return 0;
 }
 
@@ -58,7 +58,7 @@ static const char *take_zone(struct conversion *cv, struct node *part)
     if (!location || !*location->text)
         return "UTC";
     if (kap_tz_new(kap_str(location->text), &tz, &err) != KAP_OK)
-        convert_refuse(cv, location, "%s", err.msg);
+        convert_report_error(cv, location, "%s", err.msg);
     kap_tz_free(tz);
     return location->text;
 }
@@ -69,12 +69,12 @@ static void take_week(struct conversion *cv, struct node *part, struct week *ret
     const struct node *times = node_take(cv, part, "times", NODE_LIST);
     const char *zone = take_zone(cv, part);
     ret->zone = times || days != ALL_DAYS ? zone : NULL;
-    memset(ret->days, times ? 0 : (int)days, MINUTES);
+    memset(ret->days, times ? 0 : (int)days, MINUTES_PER_DAY);
     for (struct node *range = times ? times->first : NULL; range; range = range->next) {
         (void)node_use(cv, range, NODE_MAP);
         const int from = take_minute(cv, range, "start_time"), to = take_minute(cv, range, "end_time");
         if (from >= to)
-            convert_refuse(cv, range, "start_time must be before end_time");
+            convert_report_error(cv, range, "start_time must be before end_time");
         else
             memset(ret->days + from, (int)days, (size_t)(to - from));
     }
@@ -100,18 +100,18 @@ static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
 static void apply_interval(struct conversion *cv, struct node *interval, bool mutes, struct week *w)
 {
     for (struct node *part = node_take_first(cv, interval, "time_intervals", NODE_LIST); part; part = part->next) {
-        struct week own;
-        take_week(cv, node_use(cv, part, NODE_MAP), &own);
+        struct week part_week;
+        take_week(cv, node_use(cv, part, NODE_MAP), &part_week);
         if (report_dates(cv, part, mutes) && mutes)
             continue;
-        if (w->zone && own.zone && strcmp(w->zone, own.zone) != 0) {
+        if (w->zone && part_week.zone && strcmp(w->zone, part_week.zone) != 0) {
             convert_report_loss(cv, part, "a handler has one zone, here %s; this interval in %s mutes nothing", w->zone,
-                                own.zone);
-            memset(own.days, mutes ? 0 : ALL_DAYS, MINUTES);
+                                part_week.zone);
+            memset(part_week.days, mutes ? 0 : ALL_DAYS, MINUTES_PER_DAY);
         }
-        w->zone = w->zone ? w->zone : own.zone;
-        for (int m = 0; m < MINUTES; m++)
-            w->days[m] = (unsigned char)(mutes ? w->days[m] & ~own.days[m] : w->days[m] | own.days[m]);
+        w->zone = w->zone ? w->zone : part_week.zone;
+        for (int m = 0; m < MINUTES_PER_DAY; m++)
+            w->days[m] = (unsigned char)(mutes ? w->days[m] & ~part_week.days[m] : w->days[m] | part_week.days[m]);
     }
 }
 
@@ -121,12 +121,12 @@ void convert_check_interval(struct conversion *cv, struct node *interval)
     apply_interval(cv, interval, true, &unused);
 }
 
-static void apply_named(struct conversion *cv, struct node *first, bool mutes, struct week *w)
+static void apply_named_intervals(struct conversion *cv, struct node *first, bool mutes, struct week *w)
 {
     for (struct node *name = first; name; name = name->next) {
         struct node *interval = kap_map_get(cv->intervals, kap_str(name->text));
         if (!node_use(cv, name, NODE_TEXT) || !interval)
-            convert_refuse(cv, name, "there is no time interval \"%s\"", name->text);
+            convert_report_error(cv, name, "there is no time interval \"%s\"", name->text);
         apply_interval(cv, interval, mutes, w);
     }
 }
@@ -135,10 +135,10 @@ static void apply_named(struct conversion *cv, struct node *first, bool mutes, s
 static json_t *list_windows(const struct week *w)
 {
     json_t *hours = json_array();
-    for (int from = 0; from < MINUTES; from++) {
+    for (int from = 0; from < MINUTES_PER_DAY; from++) {
         unsigned open = w->days[from] & ~(from ? w->days[from - 1] : 0U);
         for (int to = from + 1; open; to++) {
-            const struct kap_window window = { open & ~(to < MINUTES ? w->days[to] : 0U), from, to };
+            const struct kap_window window = { open & ~(to < MINUTES_PER_DAY ? w->days[to] : 0U), from, to };
             KAP_AUTO_BUF struct kap_buf text = { 0 };
             if (!window.days)
                 continue;
@@ -154,15 +154,15 @@ bool convert_hours(struct conversion *cv, struct node *route, json_t *handler)
 {
     struct node *active = node_take_first(cv, route, "active_time_intervals", NODE_LIST);
     struct week w = { 0 };
-    memset(w.days, active ? 0 : ALL_DAYS, MINUTES);
-    apply_named(cv, active, false, &w);
-    apply_named(cv, node_take_first(cv, route, "mute_time_intervals", NODE_LIST), true, &w);
+    memset(w.days, active ? 0 : ALL_DAYS, MINUTES_PER_DAY);
+    apply_named_intervals(cv, active, false, &w);
+    apply_named_intervals(cv, node_take_first(cv, route, "mute_time_intervals", NODE_LIST), true, &w);
     json_t *hours = list_windows(&w);
     const size_t n = json_array_size(hours);
-    if (n > KAP_WINDOWS_MOST)
+    if (n > KAP_WINDOWS_MAX)
         convert_report_loss(cv, route,
                             "its time intervals need %zu ranges of hours, but a handler has %d; it is never muted", n,
-                            KAP_WINDOWS_MOST);
+                            KAP_WINDOWS_MAX);
     else if (w.zone)
         json_object_update_new(handler, json_pack("{s:O, s:s}", "hours", hours, "zone", w.zone));
     json_decref(hours);

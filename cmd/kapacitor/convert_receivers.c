@@ -75,12 +75,12 @@ void convert_global(struct conversion *cv)
             cv, node_find(cv->global, "resolve_timeout"),
             "alerts that are posted without an end last 5m, unless kapacitor.conf has [alert] resolve-timeout = \"%s\"",
             timeout.p);
-    cv->global->is_idle = true;
+    cv->global->is_unreached = true;
     take_http_config(cv, cv->global);
     for (struct node *n = cv->global->first; n; n = n->next) {
         n->is_used |= is_global_key(cv, n->key);
         if (is_set(n) && is_set(node_find(cv->global, kap_arena_printf(cv->arena, "%s_file", n->key))))
-            convert_refuse(cv, n, "only one of it and %s_file can be set", n->key);
+            convert_report_error(cv, n, "only one of it and %s_file can be set", n->key);
     }
 }
 
@@ -88,14 +88,14 @@ void convert_global(struct conversion *cv)
 
 static json_t *take_text(struct destination *d, struct node *from, const struct key_mapping *k)
 {
-    const char *text = k->flags & KEY_FILE ? node_take_secret(d->cv, from, k->theirs)
-                                           : node_take_text(d->cv, from, k->theirs);
-    const struct node *own = node_find(from, k->theirs), *at = own ? own : from;
+    const char *text = k->flags & KEY_FILE ? node_take_secret(d->cv, from, k->source_key)
+                                           : node_take_text(d->cv, from, k->source_key);
+    const struct node *own = node_find(from, k->source_key), *at = own ? own : from;
     struct kap_url url;
     struct kap_error err;
     d->is_incomplete |= !text;
     if (text && !*text && k->flags & KEY_REQUIRED)
-        convert_refuse(d->cv, from, "%s is missing", k->theirs);
+        convert_report_error(d->cv, from, "%s is missing", k->source_key);
     if (!own && k->default_template)
         return convert_default_text(d->cv, at, k->default_template, k->flags & KEY_HTML);
     if (own && own->kind == NODE_TEXT && !*own->text && k->default_template && k->target == TO_HANDLER &&
@@ -109,7 +109,7 @@ static json_t *take_text(struct destination *d, struct node *from, const struct 
         return expanded;
     }
     if (k->flags & KEY_URL && kap_url_parse_http(kap_str(text), &url, &err) != KAP_OK)
-        convert_refuse(d->cv, at, "%s", err.msg);
+        convert_report_error(d->cv, at, "%s", err.msg);
     return json_string(text);
 }
 
@@ -117,19 +117,19 @@ static json_t *take_text(struct destination *d, struct node *from, const struct 
 static json_t *take_value(struct destination *d, struct node *from, const struct key_mapping *k)
 {
     if (k->flags & KEY_BOOL)
-        return node_take_bool(d->cv, from, k->theirs, false) ? json_true() : NULL;
+        return node_take_bool(d->cv, from, k->source_key, false) ? json_true() : NULL;
     if (!(k->flags & KEY_DURATION))
         return take_text(d, from, k);
-    const int64_t ns = node_take_duration(d->cv, from, k->theirs, 0);
-    return ns ? convert_write_duration(ns) : NULL;
+    const int64_t ns = node_take_duration(d->cv, from, k->source_key, 0);
+    return ns ? convert_duration_to_json(ns) : NULL;
 }
 
 void convert_keys(struct destination *d, struct node *from, const struct key_mapping *keys, json_t *into)
 {
-    for (const struct key_mapping *k = keys; from && k->theirs; k++) {
+    for (const struct key_mapping *k = keys; from && k->source_key; k++) {
         json_t *value = take_value(d, from, k);
         if (value)
-            json_object_set_new(into ? into : d->to[k->target], k->ours, value);
+            json_object_set_new(into ? into : d->to[k->target], k->target_key, value);
     }
 }
 
@@ -137,9 +137,9 @@ void convert_keys(struct destination *d, struct node *from, const struct key_map
 static void add_default_title(struct destination *d, const struct key_mapping *keys)
 {
     json_t *handler = d->to[TO_HANDLER];
-    for (const struct key_mapping *k = keys; k->theirs && json_object_get(handler, "text"); k++)
-        if (k->target == TO_HANDLER && !json_object_get(handler, k->ours))
-            json_object_set_new(handler, k->ours,
+    for (const struct key_mapping *k = keys; k->source_key && json_object_get(handler, "text"); k++)
+        if (k->target == TO_HANDLER && !json_object_get(handler, k->target_key))
+            json_object_set_new(handler, k->target_key,
                                 convert_text(d->cv, d->node, "{{ template \"__subject\" . }}", false));
 }
 
@@ -210,7 +210,7 @@ static enum kap_status validate_handler(const json_t *handler, struct kap_error 
     return st;
 }
 
-static json_t *make_handler(const struct destination *d, const char *id, const struct route_use *route,
+static json_t *make_handler(const struct destination *d, const char *id, const struct route_info *route,
                             bool sends_resolved)
 {
     json_t *handler = json_pack("{s:s, s:s, s:s}", "topic", KAP_POSTED_TOPIC, "id", id, "kind", d->kind);
@@ -229,11 +229,11 @@ static json_t *make_handler(const struct destination *d, const char *id, const s
 
 /* False: it has no handler. */
 static bool add_handler(struct destination *d, const struct service *s, const char *receiver,
-                        const struct route_use *route)
+                        const struct route_info *route)
 {
     const bool sends_resolved = node_take_bool(d->cv, d->node, "send_resolved", !s->omits_resolved);
     struct kap_error err;
-    if (d->is_incomplete || d->cv->is_dry || d->cv->error.status != KAP_OK)
+    if (d->is_incomplete || d->cv->is_dry_run || d->cv->error.status != KAP_OK)
         return false;
     const char *id = convert_make_id(d->cv, "handlers/", receiver);
     json_t *handler = make_handler(d, id, route, sends_resolved);
@@ -245,13 +245,13 @@ static bool add_handler(struct destination *d, const struct service *s, const ch
     if (s->has_workspaces)
         add_workspace(d, receiver);
     else if (json_object_size(d->to[TO_SECTION]))
-        add_section(d, s->section_needs);
+        add_section(d, s->required_section_option);
     convert_add_file(d->cv, "handlers/", id, handler);
     return true;
 }
 
 static bool convert_destination(struct conversion *cv, const struct service *s, struct node *node, const char *receiver,
-                                const struct route_use *route)
+                                const struct route_info *route)
 {
     struct destination d = { cv, node, s->kind, { json_object(), json_object(), json_pack("{s:b}", "enabled", true) } };
     if (!node_use(cv, node, NODE_MAP)) /* An empty item has only global settings. */
@@ -262,7 +262,7 @@ static bool convert_destination(struct conversion *cv, const struct service *s, 
     if (s->convert_rest)
         s->convert_rest(&d);
     const bool has_handler = add_handler(&d, s, receiver, route);
-    for (int i = 0; i < TARGETS; i++)
+    for (int i = 0; i < TARGET_COUNT; i++)
         json_decref(d.to[i]);
     return has_handler;
 }
@@ -270,17 +270,17 @@ static bool convert_destination(struct conversion *cv, const struct service *s, 
 static const struct service *find_service(const char *list)
 {
     const struct service *s = convert_services;
-    while (s->list && strcmp(s->list, list) != 0)
+    while (s->list_key && strcmp(s->list_key, list) != 0)
         s++;
-    return s->list ? s : NULL;
+    return s->list_key ? s : NULL;
 }
 
-void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_use *route)
+void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route)
 {
     const char *name = node_take_text(cv, receiver, "name");
     const struct node **lost = NULL;
     size_t nlost = 0, nhandlers = 0;
-    receiver->is_idle = cv->is_dry;
+    receiver->is_unreached = cv->is_dry_run;
     for (struct node *list = receiver->first; list; list = list->next) {
         const struct service *s = find_service(list->key);
         if (!kap_str_has_suffix(kap_str(list->key), KAP_STR("_configs")) || !node_use(cv, list, NODE_LIST))
@@ -292,13 +292,14 @@ void convert_receiver(struct conversion *cv, struct node *receiver, const struct
                 nhandlers++;
                 continue;
             }
-            lost = KAP_ARENA_ROOM(cv->arena, lost, nlost);
+            lost = KAP_ARENA_GROW(cv->arena, lost, nlost);
             lost[nlost++] = s ? n : list;
         }
     }
     for (size_t i = 0; i < nlost; i++)
         convert_report_loss(cv, lost[i], "%s; %s would reach %s",
-                            lost[i]->kind == NODE_LIST ? "no such handler" : "no handler is written", route->which,
+                            lost[i]->kind == NODE_LIST ? "no such handler" : "no handler is written",
+                            route->description,
                             nhandlers ? "only the receiver's other destinations" : "nobody by this route");
     if (!nlost && !nhandlers)
         convert_note(cv, receiver,

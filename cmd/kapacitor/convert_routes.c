@@ -22,13 +22,13 @@ static struct kap_matcher_list take_matchers(struct conversion *cv, struct node 
             const struct kap_matcher m = { kap_str(n->key), kap_str(n->text), true };
             (void)node_use(cv, n, NODE_TEXT);
             if (kap_matcher_list_add(&list, &m, is_regex, cv->arena, &err) != KAP_OK)
-                convert_refuse(cv, n, "%s", err.msg);
+                convert_report_error(cv, n, "%s", err.msg);
         }
     }
     const char *key = kap_arena_printf(cv->arena, "%smatchers", prefix);
     for (struct node *n = node_take_first(cv, map, key, NODE_LIST); n; n = n->next)
         if (node_use(cv, n, NODE_TEXT) && kap_matcher_list_parse(&list, kap_str(n->text), cv->arena, &err) != KAP_OK)
-            convert_refuse(cv, n, "%s", err.msg);
+            convert_report_error(cv, n, "%s", err.msg);
     return list;
 }
 
@@ -37,7 +37,7 @@ static json_t *take_labels(struct conversion *cv, const struct node *list)
     json_t *names = json_array();
     for (struct node *n = list ? list->first : NULL; n; n = n->next) {
         if (!node_use(cv, n, NODE_TEXT) || kap_str_trim(kap_str(n->text)).n == 0 || strpbrk(n->text, ",="))
-            convert_refuse(cv, n, "\"%s\" is not the name of one label", n->text);
+            convert_report_error(cv, n, "\"%s\" is not the name of one label", n->text);
         json_array_append_new(names, json_string(n->text));
     }
     return names;
@@ -79,7 +79,7 @@ struct condition {
     const struct condition *before;
 };
 
-struct place {
+struct route_filter {
     const struct condition *required, *excluded;
 };
 
@@ -103,7 +103,7 @@ static bool write_exclusion(struct kap_buf *out, const struct kap_matcher_list *
     size_t n = 0;
     for (size_t i = 0; i < list->n; i++) {
         const struct kap_str *value = find_fixed_value(required, list->v[i].name);
-        if (value && !kap_matcher_fits(&list->v[i], *value))
+        if (value && !kap_matcher_matches_value(&list->v[i], *value))
             return true;
         if (value)
             continue;
@@ -121,7 +121,7 @@ static bool write_required(struct kap_buf *out, const struct condition *c, const
     bool is_possible = !c || write_required(out, c->before, all);
     for (size_t i = 0; c && i < c->matchers.n; i++) {
         const struct kap_str *value = find_fixed_value(all, c->matchers.v[i].name);
-        is_possible &= !value || kap_matcher_fits(&c->matchers.v[i], *value);
+        is_possible &= !value || kap_matcher_matches_value(&c->matchers.v[i], *value);
         kap_buf_adds(out, out->n ? " AND " : "");
         write_comparison(out, &c->matchers.v[i], false);
     }
@@ -129,15 +129,15 @@ static bool write_required(struct kap_buf *out, const struct condition *c, const
 }
 
 /* False: no alert gets to this place. */
-static bool describe_place(struct conversion *cv, struct place at, struct route_use *ret)
+static bool build_match(struct conversion *cv, struct route_filter filter, struct route_info *ret)
 {
     KAP_AUTO_BUF struct kap_buf match = { 0 };
-    bool is_reached = write_required(&match, at.required, at.required);
-    ret->which = match.n       ? kap_arena_printf(cv->arena, "alerts with %s", match.p)
-                 : at.excluded ? "alerts of no other route"
-                               : "all alerts";
-    for (const struct condition *c = at.excluded; c && is_reached; c = c->before)
-        is_reached = write_exclusion(&match, &c->matchers, at.required);
+    bool is_reached = write_required(&match, filter.required, filter.required);
+    ret->description = match.n           ? kap_arena_printf(cv->arena, "alerts with %s", match.p)
+                       : filter.excluded ? "alerts of no other route"
+                                         : "all alerts";
+    for (const struct condition *c = filter.excluded; c && is_reached; c = c->before)
+        is_reached = write_exclusion(&match, &c->matchers, filter.required);
     ret->match = kap_arena_str(cv->arena, kap_buf_str(&match)).p;
     return is_reached;
 }
@@ -152,7 +152,7 @@ static const struct condition *add_condition(struct conversion *cv, const struct
 
 /* --- routes --- */
 
-struct inherited {
+struct route_settings {
     struct node *receiver;
     const struct node *group_by;
     int64_t wait_ns, interval_ns, repeat_ns;
@@ -160,73 +160,77 @@ struct inherited {
 
 static int64_t take_interval(struct conversion *cv, struct node *route, const char *key, int64_t otherwise_ns)
 {
-    const int64_t ns = node_take_duration(cv, route, key, otherwise_ns), most_ns = 3650 * (24 * KAP_HOUR);
+    const int64_t ns = node_take_duration(cv, route, key, otherwise_ns), max_ns = 3650 * (24 * KAP_HOUR);
     if (ns == 0)
-        convert_refuse(cv, node_find(route, key), "it cannot be zero");
+        convert_report_error(cv, node_find(route, key), "it cannot be zero");
     if (ns < KAP_S)
         convert_report_loss(cv, node_find(route, key), "it becomes 1s, which is the least");
-    return KAP_MIN(KAP_MAX(ns, KAP_S), most_ns);
+    return KAP_MIN(KAP_MAX(ns, KAP_S), max_ns);
 }
 
-static void take_settings(struct conversion *cv, struct node *route, struct inherited *s)
+static void take_settings(struct conversion *cv, struct node *route, struct route_settings *s)
 {
     const char *name = node_take_text(cv, route, "receiver");
     const struct node *group_by = node_take(cv, route, "group_by", NODE_LIST);
     if (*name)
         s->receiver = kap_map_get(cv->receivers, kap_str(name));
     if (*name && !s->receiver)
-        convert_refuse(cv, node_find(route, "receiver"), "there is no receiver \"%s\"", name);
+        convert_report_error(cv, node_find(route, "receiver"), "there is no receiver \"%s\"", name);
     if (!s->receiver)
-        convert_refuse(cv, route, "the root needs a receiver");
+        convert_report_error(cv, route, "the root needs a receiver");
     for (const struct node *n = group_by ? group_by->first : NULL; n; n = n->next)
         if (strcmp(n->text, "...") == 0 && group_by->first->next)
-            convert_refuse(cv, n, "'...' cannot stand beside other labels");
+            convert_report_error(cv, n, "'...' cannot stand beside other labels");
     s->group_by = group_by ? group_by : s->group_by;
     s->wait_ns = node_take_duration(cv, route, "group_wait", s->wait_ns);
     s->interval_ns = take_interval(cv, route, "group_interval", s->interval_ns);
     s->repeat_ns = take_interval(cv, route, "repeat_interval", s->repeat_ns);
 }
 
-static void add_handlers(struct conversion *cv, struct node *route, struct place at, const struct inherited *s)
+static void add_handlers(struct conversion *cv, struct node *route, struct route_filter filter,
+                         const struct route_settings *s)
 {
-    struct route_use use = { .settings = json_pack(
-                                 "{s:{s:o, s:o, s:o}, s:o}", "group", "by", take_labels(cv, s->group_by), "wait",
-                                 convert_write_duration(s->wait_ns), "interval", convert_write_duration(s->interval_ns),
-                                 "repeat", convert_write_duration(s->repeat_ns)) };
-    if (!convert_hours(cv, route, use.settings))
+    struct route_info info = { .settings = json_pack("{s:{s:o, s:o, s:o}, s:o}", "group", "by",
+                                                     take_labels(cv, s->group_by), "wait",
+                                                     convert_duration_to_json(s->wait_ns), "interval",
+                                                     convert_duration_to_json(s->interval_ns), "repeat",
+                                                     convert_duration_to_json(s->repeat_ns)) };
+    if (!convert_hours(cv, route, info.settings))
         convert_note(cv, route, "this route is muted at all times, so it has no handler");
-    else if (!describe_place(cv, at, &use))
+    else if (!build_match(cv, filter, &info))
         convert_note(cv, route, "no alert ends at this route, so it has no handler");
     else if (cv->error.status == KAP_OK)
-        convert_receiver(cv, s->receiver, &use);
-    json_decref(use.settings);
+        convert_receiver(cv, s->receiver, &info);
+    json_decref(info.settings);
 }
 
 static struct kap_matcher_list take_route_matchers(struct conversion *cv, struct node *route)
 {
     if (!node_use(cv, route, NODE_MAP))
-        convert_refuse(cv, route, "a route cannot be empty");
+        convert_report_error(cv, route, "a route cannot be empty");
     const struct kap_matcher_list matchers = take_matchers(cv, route, "");
     for (size_t i = 0; i < matchers.n; i++)
         if (kap_str_is(matchers.v[i].name, "time"))
-            convert_refuse(cv, route,
-                           "a label \"time\" cannot select handlers, as `match` has the event's time by that name");
+            convert_report_error(
+                cv, route, "a label \"time\" cannot select handlers, as `match` has the event's time by that name");
     return matchers;
 }
 
-static void convert_route(struct conversion *cv, struct node *route, struct place at, struct inherited settings)
+static void convert_route(struct conversion *cv, struct node *route, struct route_filter filter,
+                          struct route_settings settings)
 {
-    const struct condition *earlier = at.excluded, *all = at.excluded;
+    const struct condition *earlier = filter.excluded, *all = filter.excluded;
     take_settings(cv, route, &settings);
     for (struct node *child = node_take_first(cv, route, "routes", NODE_LIST); child; child = child->next) {
         const struct kap_matcher_list matchers = take_route_matchers(cv, child);
-        convert_route(cv, child, (struct place){ add_condition(cv, at.required, matchers), earlier }, settings);
+        convert_route(cv, child, (struct route_filter){ add_condition(cv, filter.required, matchers), earlier },
+                      settings);
         if (!node_take_bool(cv, child, "continue", false))
             earlier = add_condition(cv, earlier, matchers);
         all = add_condition(cv, all, matchers);
     }
-    add_handlers(cv, route, (struct place){ at.required, all }, &settings);
-    for (; all != at.excluded; all = all->before) {
+    add_handlers(cv, route, (struct route_filter){ filter.required, all }, &settings);
+    for (; all != filter.excluded; all = all->before) {
         struct kap_matcher_list of_child = all->matchers;
         kap_matcher_list_done(&of_child);
     }
@@ -239,15 +243,15 @@ void convert_routes(struct conversion *cv)
     if (matchers.n || node_take_bool(cv, root, "continue", false) ||
         node_take_first(cv, root, "mute_time_intervals", NODE_LIST) ||
         node_take_first(cv, root, "active_time_intervals", NODE_LIST))
-        convert_refuse(cv, root, "the root cannot have matchers, time intervals or continue");
+        convert_report_error(cv, root, "the root cannot have matchers, time intervals or continue");
     kap_matcher_list_done(&matchers);
-    convert_route(cv, root, (struct place){ 0 },
-                  (struct inherited){ NULL, NULL, 30 * KAP_S, 5 * KAP_MINUTE, 4 * KAP_HOUR });
+    convert_route(cv, root, (struct route_filter){ 0 },
+                  (struct route_settings){ NULL, NULL, 30 * KAP_S, 5 * KAP_MINUTE, 4 * KAP_HOUR });
 }
 
 /* --- inhibitions --- */
 
-static json_t *take_side(struct conversion *cv, struct node *rule, const char *prefix)
+static json_t *take_rule_matchers(struct conversion *cv, struct node *rule, const char *prefix)
 {
     struct kap_matcher_list matchers = take_matchers(cv, rule, prefix);
     json_t *texts = kap_matcher_list_to_json(&matchers);
@@ -274,8 +278,8 @@ void convert_inhibitions(struct conversion *cv)
         const char *name = node_take_text(cv, rule, "name");
         const char *id = convert_make_id(cv, "inhibitions/",
                                          *name ? name : kap_arena_printf(cv->arena, "rule-%zu", number));
-        json_t *tree = json_pack("{s:o, s:o, s:o}", "source", take_side(cv, rule, "source_"), "target",
-                                 take_side(cv, rule, "target_"), "equal",
+        json_t *tree = json_pack("{s:o, s:o, s:o}", "source", take_rule_matchers(cv, rule, "source_"), "target",
+                                 take_rule_matchers(cv, rule, "target_"), "equal",
                                  take_labels(cv, node_take(cv, rule, "equal", NODE_LIST)));
         if (has_unused_key(rule))
             convert_report_loss(cv, rule, "this rule has an unknown key, so it is left out and inhibits nothing");

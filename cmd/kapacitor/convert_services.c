@@ -6,8 +6,8 @@
 
 #include <strings.h>
 
-#define ADDRESS (KEY_FILE | KEY_URL | KEY_REQUIRED)
-#define SECRET (KEY_FILE | KEY_REQUIRED)
+#define REQUIRED_URL (KEY_FILE | KEY_URL | KEY_REQUIRED)
+#define REQUIRED_SECRET (KEY_FILE | KEY_REQUIRED)
 
 static void set_text(json_t *object, const char *key, const char *text)
 {
@@ -47,14 +47,14 @@ static void extend_url(struct destination *d, const char *path)
 
 /* --- HTTP --- */
 
-static struct node *take_http(struct destination *d)
+static struct node *take_http_config(struct destination *d)
 {
     return node_take(d->cv, d->node, "http_config", NODE_MAP);
 }
 
-static struct node *take_tls(struct destination *d)
+static struct node *take_tls_config(struct destination *d)
 {
-    return node_take(d->cv, take_http(d), "tls_config", NODE_MAP);
+    return node_take(d->cv, take_http_config(d), "tls_config", NODE_MAP);
 }
 
 static void convert_tls(struct destination *d)
@@ -66,35 +66,38 @@ static void convert_tls(struct destination *d)
         { "insecure_skip_verify", TO_SECTION, "insecure-skip-verify", KEY_BOOL },
         { 0 },
     };
-    convert_keys(d, take_tls(d), keys, NULL);
+    convert_keys(d, take_tls_config(d), keys, NULL);
     for (const struct key_mapping *k = keys; !k->flags; k++)
-        if (json_object_get(d->to[TO_SECTION], k->ours))
-            convert_note(d->cv, node_find(take_tls(d), k->theirs), "each member needs this file at this path");
+        if (json_object_get(d->to[TO_SECTION], k->target_key))
+            convert_note(d->cv, node_find(take_tls_config(d), k->source_key),
+                         "each member needs this file at this path");
 }
 
 /* The credentials of `authorization`, or of its older form. */
 static const char *take_token(struct destination *d)
 {
-    struct node *authorization = node_take(d->cv, take_http(d), "authorization", NODE_MAP);
+    struct node *authorization = node_take(d->cv, take_http_config(d), "authorization", NODE_MAP);
     accept_value(authorization, "type", "Bearer");
-    return authorization ? take_secret(d, authorization, "credentials") : take_secret(d, take_http(d), "bearer_token");
+    return authorization ? take_secret(d, authorization, "credentials")
+                         : take_secret(d, take_http_config(d), "bearer_token");
 }
 
 /* --- webhooks --- */
 
 static const struct key_mapping webhook_keys[] = {
-    { "url", TO_OPTIONS, "url", ADDRESS | KEY_TEMPLATE },
+    { "url", TO_OPTIONS, "url", REQUIRED_URL | KEY_TEMPLATE },
     { "timeout", TO_OPTIONS, "timeout", KEY_DURATION },
     { 0 },
 };
 
 static void add_authorization(struct destination *d, json_t *headers)
 {
-    struct node *basic = node_take(d->cv, take_http(d), "basic_auth", NODE_MAP);
-    const char *token = take_token(d), *type = node_take_text(d->cv, node_find(take_http(d), "authorization"), "type");
+    struct node *basic = node_take(d->cv, take_http_config(d), "basic_auth", NODE_MAP);
+    const char *token = take_token(d),
+               *type = node_take_text(d->cv, node_find(take_http_config(d), "authorization"), "type");
     KAP_AUTO_BUF struct kap_buf value = { 0 };
     if (basic && *token)
-        convert_refuse(d->cv, basic, "only one of it and a token can be set");
+        convert_report_error(d->cv, basic, "only one of it and a token can be set");
     if (basic) {
         kap_buf_adds(&value, "Basic ");
         kap_base64(&value, kap_str(kap_arena_printf(d->cv->arena, "%s:%s", take_secret(d, basic, "username"),
@@ -122,15 +125,15 @@ static void convert_webhook(struct destination *d)
 {
     const struct node *limit = node_take(d->cv, d->node, "max_alerts", NODE_TEXT);
     json_t *options = d->to[TO_OPTIONS], *headers = json_object();
-    int64_t most = 0;
+    int64_t max_alerts = 0;
     set_text(options, "format", "alertmanager");
-    if (limit && (!kap_str_to_i64(kap_str(limit->text), &most) || most < 0))
-        convert_refuse(d->cv, limit, "\"%s\" is no number of alerts", limit->text);
-    if (most)
-        json_object_set_new(options, "max-alerts", json_integer(most));
-    if (node_take_bool(d->cv, take_tls(d), "insecure_skip_verify", false))
+    if (limit && (!kap_str_to_i64(kap_str(limit->text), &max_alerts) || max_alerts < 0))
+        convert_report_error(d->cv, limit, "\"%s\" is no number of alerts", limit->text);
+    if (max_alerts)
+        json_object_set_new(options, "max-alerts", json_integer(max_alerts));
+    if (node_take_bool(d->cv, take_tls_config(d), "insecure_skip_verify", false))
         json_object_set_new(options, "skip-ssl-verification", json_true());
-    for (struct node *n = node_take_first(d->cv, take_http(d), "http_headers", NODE_MAP); n; n = n->next)
+    for (struct node *n = node_take_first(d->cv, take_http_config(d), "http_headers", NODE_MAP); n; n = n->next)
         add_header(d->cv, n, headers);
     add_authorization(d, headers);
     if (json_object_size(headers))
@@ -159,8 +162,8 @@ static const struct key_mapping slack_keys[] = {
 
 static void convert_slack_fields(struct destination *d)
 {
-    static const struct key_mapping keys[] = { { "title", .ours = "title", .flags = KEY_TEMPLATE },
-                                               { "value", .ours = "value", .flags = KEY_TEMPLATE },
+    static const struct key_mapping keys[] = { { "title", .target_key = "title", .flags = KEY_TEMPLATE },
+                                               { "value", .target_key = "value", .flags = KEY_TEMPLATE },
                                                { 0 } };
     const bool are_short = node_take_bool(d->cv, d->node, "short_fields", false);
     for (struct node *n = node_take_first(d->cv, d->node, "fields", NODE_LIST); n; n = n->next) {
@@ -174,9 +177,9 @@ static void convert_slack_fields(struct destination *d)
 static void convert_slack_buttons(struct destination *d)
 {
     static const struct key_mapping keys[] = {
-        { "text", .ours = "text", .flags = KEY_TEMPLATE },
-        { "url", .ours = "url", .flags = KEY_TEMPLATE },
-        { "style", .ours = "style", .flags = KEY_TEMPLATE },
+        { "text", .target_key = "text", .flags = KEY_TEMPLATE },
+        { "url", .target_key = "url", .flags = KEY_TEMPLATE },
+        { "style", .target_key = "style", .flags = KEY_TEMPLATE },
         { 0 },
     };
     for (struct node *n = node_take_first(d->cv, d->node, "actions", NODE_LIST); n; n = n->next) {
@@ -198,14 +201,14 @@ static void convert_slack_login(struct destination *d)
     const char *token = take_token(d), *app_token = take_secret(d, d->node, "app_token"),
                *app_url = node_take_text(d->cv, d->node, "app_url");
     json_t *section = d->to[TO_SECTION];
-    if (app && *app_token && (strcmp(app->key, app->shown) == 0 || !json_object_get(section, "url"))) {
+    if (app && *app_token && (strcmp(app->key, app->original_key) == 0 || !json_object_get(section, "url"))) {
         set_text(section, "url", *app_url ? app_url : "https://slack.com/api/chat.postMessage");
         token = *token ? token : app_token;
     }
     if (*token)
         set_text(section, "token", token);
     if (!json_object_get(section, "url") && !d->is_incomplete)
-        convert_refuse(d->cv, d->node, "api_url or app_token is missing, here and in global");
+        convert_report_error(d->cv, d->node, "api_url or app_token is missing, here and in global");
 }
 
 static void convert_slack(struct destination *d)
@@ -235,7 +238,7 @@ static void convert_mail_server(struct destination *d)
     const struct kap_address address = kap_address_split(smarthost);
     const int port = kap_address_read_port(smarthost);
     if (port <= 0)
-        convert_refuse(d->cv, node_find(d->node, "smarthost"), "it must be HOST:PORT");
+        convert_report_error(d->cv, node_find(d->node, "smarthost"), "it must be HOST:PORT");
     set_text(section, "host", address.name.n ? kap_arena_str(d->cv->arena, address.name).p : "localhost");
     json_object_set_new(section, "port", json_integer(port));
     json_object_set_new(section, "require-tls", json_boolean(node_take_bool(d->cv, d->node, "require_tls", true)));
@@ -292,8 +295,8 @@ static void convert_mail(struct destination *d)
 
 static const struct key_mapping telegram_keys[] = {
     { "api_url", TO_SECTION, "url", KEY_URL },
-    { "bot_token", TO_SECTION, "token", SECRET },
-    { "chat_id", TO_OPTIONS, "chat-id", SECRET },
+    { "bot_token", TO_SECTION, "token", REQUIRED_SECRET },
+    { "chat_id", TO_OPTIONS, "chat-id", REQUIRED_SECRET },
     { "message_thread_id", TO_OPTIONS, "message-thread-id" },
     { "parse_mode", TO_OPTIONS, "parse-mode" },
     { "disable_notifications", TO_OPTIONS, "disable-notification", KEY_BOOL },
@@ -312,7 +315,7 @@ static void convert_telegram(struct destination *d)
 }
 
 static const struct key_mapping discord_keys[] = {
-    { "webhook_url", TO_SECTION, "url", ADDRESS },
+    { "webhook_url", TO_SECTION, "url", REQUIRED_URL },
     { "username", TO_OPTIONS, "username" },
     { "avatar_url", TO_OPTIONS, "avatar-url" },
     { "title", TO_HANDLER, "title", KEY_TEMPLATE, "discord.default.title" },
@@ -321,21 +324,21 @@ static const struct key_mapping discord_keys[] = {
 };
 
 static const struct key_mapping teams_keys[] = {
-    { "webhook_url", TO_OPTIONS, "channel-url", ADDRESS },
+    { "webhook_url", TO_OPTIONS, "channel-url", REQUIRED_URL },
     { "title", TO_HANDLER, "title", KEY_TEMPLATE, "msteams.default.title" },
     { "text", TO_HANDLER, "text", KEY_TEMPLATE, "msteams.default.text" },
     { 0 },
 };
 
 static const struct key_mapping teams2_keys[] = {
-    { "webhook_url", TO_OPTIONS, "channel-url", ADDRESS },
+    { "webhook_url", TO_OPTIONS, "channel-url", REQUIRED_URL },
     { "title", TO_HANDLER, "title", KEY_TEMPLATE, "msteamsv2.default.title" },
     { "text", TO_HANDLER, "text", KEY_TEMPLATE, "msteamsv2.default.text" },
     { 0 },
 };
 
 static const struct key_mapping mattermost_keys[] = {
-    { "webhook_url", TO_OPTIONS, "url", ADDRESS },
+    { "webhook_url", TO_OPTIONS, "url", REQUIRED_URL },
     { "channel", TO_OPTIONS, "channel", KEY_TEMPLATE },
     { "username", TO_OPTIONS, "username", KEY_TEMPLATE },
     { "icon_url", TO_OPTIONS, "icon", KEY_TEMPLATE },
@@ -379,11 +382,11 @@ static void convert_pagerduty_payload(struct destination *d)
 /* With a service key Alertmanager uses version 1 of the API, whatever `url` says. */
 static void convert_pagerduty(struct destination *d)
 {
-    static const struct key_mapping keys[] = { { "href", .ours = "href", .flags = KEY_TEMPLATE },
-                                               { "text", .ours = "text", .flags = KEY_TEMPLATE },
+    static const struct key_mapping keys[] = { { "href", .target_key = "href", .flags = KEY_TEMPLATE },
+                                               { "text", .target_key = "text", .flags = KEY_TEMPLATE },
                                                { 0 } };
     if (json_object_size(d->to[TO_OPTIONS]) == 0 && !d->is_incomplete)
-        convert_refuse(d->cv, d->node, "routing_key or service_key is missing");
+        convert_report_error(d->cv, d->node, "routing_key or service_key is missing");
     if (json_object_get(d->to[TO_OPTIONS], "service-key")) {
         d->kind = "pagerduty";
         json_object_del(d->to[TO_OPTIONS], "routing-key");
@@ -402,7 +405,7 @@ static void convert_pagerduty(struct destination *d)
 
 static const struct key_mapping opsgenie_keys[] = {
     { "api_url", TO_SECTION, "url", KEY_URL },
-    { "api_key", TO_SECTION, "api-key", SECRET },
+    { "api_key", TO_SECTION, "api-key", REQUIRED_SECRET },
     { "message", TO_HANDLER, "title", KEY_TEMPLATE, "opsgenie.default.message" },
     { "description", TO_HANDLER, "text", KEY_TEMPLATE, "opsgenie.default.description" },
     { 0 },
@@ -430,15 +433,15 @@ static void convert_opsgenie(struct destination *d)
 
 static const struct key_mapping victorops_keys[] = {
     { "api_url", TO_SECTION, "url", KEY_URL },
-    { "api_key", TO_SECTION, "api-key", SECRET },
+    { "api_key", TO_SECTION, "api-key", REQUIRED_SECRET },
     { "routing_key", TO_OPTIONS, "routing-key", KEY_TEMPLATE | KEY_REQUIRED },
     { "state_message", TO_HANDLER, "text", KEY_TEMPLATE, "victorops.default.state_message" },
     { 0 },
 };
 
 static const struct key_mapping pushover_keys[] = {
-    { "token", TO_SECTION, "token", SECRET },
-    { "user_key", TO_OPTIONS, "user-key", SECRET | KEY_TEMPLATE },
+    { "token", TO_SECTION, "token", REQUIRED_SECRET },
+    { "user_key", TO_OPTIONS, "user-key", REQUIRED_SECRET | KEY_TEMPLATE },
     { "title", TO_OPTIONS, "title", KEY_TEMPLATE, "pushover.default.title" },
     { "message", TO_HANDLER, "text", KEY_TEMPLATE, "pushover.default.message" },
     { "url", TO_OPTIONS, "url", KEY_TEMPLATE, "pushover.default.url" },
@@ -462,12 +465,12 @@ const struct service convert_services[] = {
     { "email_configs", "smtp", "smtp_", mail_keys, convert_mail, .omits_resolved = true },
     { "telegram_configs", "telegram", "telegram_", telegram_keys, convert_telegram },
     { "discord_configs", "discord", NULL, discord_keys, convert_tls, .has_workspaces = true },
-    { "msteams_configs", "teams", NULL, teams_keys, .section_needs = "channel-url" },
-    { "msteamsv2_configs", "teams", NULL, teams2_keys, .section_needs = "channel-url" },
+    { "msteams_configs", "teams", NULL, teams_keys, .required_section_option = "channel-url" },
+    { "msteamsv2_configs", "teams", NULL, teams2_keys, .required_section_option = "channel-url" },
     { "mattermost_configs", "mattermost", "mattermost_", mattermost_keys },
     { "pagerduty_configs", "pagerduty2", "pagerduty_", pagerduty_keys, convert_pagerduty },
     { "opsgenie_configs", "opsgenie2", "opsgenie_", opsgenie_keys, convert_opsgenie },
     { "victorops_configs", "victorops", "victorops_", victorops_keys },
-    { "pushover_configs", "pushover", NULL, pushover_keys, convert_pushover, .section_needs = "user-key" },
+    { "pushover_configs", "pushover", NULL, pushover_keys, convert_pushover, .required_section_option = "user-key" },
     { 0 },
 };

@@ -4,14 +4,14 @@
 
 #include "convert.h"
 
-enum target { TO_HANDLER, TO_OPTIONS, TO_SECTION, TARGETS };
+enum target { TO_HANDLER, TO_OPTIONS, TO_SECTION, TARGET_COUNT };
 
 struct destination {
     struct conversion *cv;
     struct node *node;
-    const char *kind;    /* of the handler, and the name of its section */
-    json_t *to[TARGETS]; /* An empty section is not written. */
-    bool is_incomplete;  /* Its address or key is missing, which has been reported. */
+    const char *kind;         /* of the handler, and the name of its section */
+    json_t *to[TARGET_COUNT]; /* An empty section is not written. */
+    bool is_incomplete;       /* Its address or key is missing, which has been reported. */
 };
 
 enum key_flags {
@@ -25,20 +25,20 @@ enum key_flags {
 };
 
 struct key_mapping {
-    const char *theirs;
+    const char *source_key;
     enum target target;
-    const char *ours;
+    const char *target_key;
     unsigned flags;
     const char *default_template; /* NULL: Alertmanager has none */
 };
 
 struct service {
-    const char *list;                            /* its key in a receiver */
+    const char *list_key;                        /* its key in a receiver */
     const char *kind;                            /* of the handler */
     const char *prefix;                          /* of its global settings; NULL: it has none */
     const struct key_mapping *keys;              /* ends with an empty one */
     void (*convert_rest)(struct destination *d); /* after the keys; may be NULL */
-    const char *section_needs;                   /* an option for which the section must have a default; may be NULL */
+    const char *required_section_option;         /* an option for which the section must have a default; may be NULL */
     bool omits_resolved;                         /* by default */
     bool has_workspaces;                         /* Otherwise all its handlers share one section. */
 };

@@ -50,7 +50,7 @@ static enum kap_status add_defines(struct conversion *cv, const char *path, stru
     struct kap_template *t;
     size_t n;
     KAP_TRY(kap_template_new(path, text, KAP_TEMPLATE_ALERTMANAGER, &t, err));
-    const struct kap_template_define *all = kap_template_defines(t, cv->arena, &n);
+    const struct kap_template_define *all = kap_template_list_defines(t, cv->arena, &n);
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
     for (size_t i = 0; i < n; i++)
         json_object_setn_new(cv->defines, all[i].name.p, all[i].name.n, json_stringn(all[i].source.p, all[i].source.n));
@@ -66,7 +66,7 @@ static size_t read_embedded(struct conversion *cv, const struct node *pattern)
     const char *slash = strrchr(pattern->text, '/');
     struct kap_error err;
     size_t n = 0;
-    for (const struct node *file = cv->embedded ? cv->embedded->first : NULL; file; file = file->next) {
+    for (const struct node *file = cv->embedded_files ? cv->embedded_files->first : NULL; file; file = file->next) {
         if (kap_glob(kap_str(slash ? slash + 1 : pattern->text), kap_str(file->key)) != 1)
             continue;
         n++;
@@ -84,7 +84,8 @@ static size_t read_files(struct conversion *cv, const struct node *pattern)
         const char *path = json_string_value(json_array_get(paths, i));
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         struct kap_error err;
-        if (kap_program_read(path, &text, &err) != KAP_OK || add_defines(cv, path, kap_buf_str(&text), &err) != KAP_OK)
+        if (kap_program_read_file(path, &text, &err) != KAP_OK ||
+            add_defines(cv, path, kap_buf_str(&text), &err) != KAP_OK)
             convert_report_loss(cv, pattern, "%s; its templates are left out", err.msg);
     }
     json_decref(paths);
@@ -104,27 +105,27 @@ void convert_read_templates(struct conversion *cv)
 
 struct expansion {
     struct kap_buf text;
-    json_t *added; /* the names of its definitions */
-    bool has_own;  /* one of them is the site's */
+    json_t *added;      /* the names of its definitions */
+    bool has_user_part; /* one of them is the site's */
 };
 
 static enum kap_status append_define(const struct conversion *cv, struct kap_str name, struct expansion *x,
                                      struct kap_error *err)
 {
-    const json_t *own = json_object_getn(cv->defines, name.p, name.n);
+    const json_t *user_define = json_object_getn(cv->defines, name.p, name.n);
     size_t i = 0;
     while (i < KAP_COUNT(built_in) && kap_glob(kap_str(built_in[i].pattern), name) != 1)
         i++;
-    if ((!own && i == KAP_COUNT(built_in)) || json_object_getn(x->added, name.p, name.n))
+    if ((!user_define && i == KAP_COUNT(built_in)) || json_object_getn(x->added, name.p, name.n))
         return kap_fail(err, KAP_ENOTFOUND, "no file defines the template \"%.*s\"", KAP_STR_ARG(name));
     json_object_setn_new_nocheck(x->added, name.p, name.n, json_true());
-    x->has_own |= own != NULL;
+    x->has_user_part |= user_define != NULL;
     if (kap_str_has_suffix(kap_buf_str(&x->text), KAP_STR("{"))) { /* "{{{" would begin the action too early. */
         x->text.n--;
         kap_buf_adds(&x->text, "{{ \"{\" }}");
     }
-    if (own)
-        kap_buf_add(&x->text, kap_json_text(own));
+    if (user_define)
+        kap_buf_add(&x->text, kap_json_text(user_define));
     else
         kap_buf_addf(&x->text, "{{ define \"%.*s\" }}%s{{ end }}", KAP_STR_ARG(name), built_in[i].text);
     return KAP_OK;
@@ -137,7 +138,7 @@ static enum kap_status append_defines(const struct conversion *cv, const char *k
         struct kap_template *t;
         struct kap_str name;
         KAP_TRY(kap_template_new(key, kap_buf_str(&x->text), KAP_TEMPLATE_ALERTMANAGER, &t, err));
-        is_missing = kap_template_missing(t, &name);
+        is_missing = kap_template_has_undefined_call(t, &name);
         const enum kap_status st = is_missing ? append_define(cv, name, x, err) : KAP_OK;
         kap_template_free(t);
         KAP_TRY(st);
@@ -146,15 +147,16 @@ static enum kap_status append_defines(const struct conversion *cv, const char *k
                               err);
 }
 
-static json_t *expand_text(struct conversion *cv, const struct node *at, const char *text, bool is_html, bool is_own)
+static json_t *expand_text(struct conversion *cv, const struct node *at, const char *text, bool is_html,
+                           bool is_from_user)
 {
-    struct expansion x = { .added = json_object(), .has_own = is_own };
+    struct expansion x = { .added = json_object(), .has_user_part = is_from_user };
     struct kap_error err;
     kap_buf_adds(&x.text, text);
     const enum kap_status st = append_defines(cv, at->key, is_html, &x, &err);
-    if (st != KAP_OK && x.has_own)
+    if (st != KAP_OK && x.has_user_part)
         convert_report_loss(cv, at, "%s; this text is left out, and the default applies", err.msg);
-    json_t *result = st == KAP_OK && x.has_own ? json_string(kap_buf_str(&x.text).p) : NULL;
+    json_t *result = st == KAP_OK && x.has_user_part ? json_string(kap_buf_str(&x.text).p) : NULL;
     kap_buf_done(&x.text);
     json_decref(x.added);
     return result;

@@ -10,11 +10,11 @@
 
 #include <glob.h>
 
-enum { ID_BYTES = 120 }; /* The name of a file has at most 255. */
+enum { MAX_ID_BYTES = 120 }; /* The name of a file has at most 255. */
 
 /* --- messages --- */
 
-void convert_refuse(struct conversion *cv, const struct node *at, const char *fmt, ...)
+void convert_report_error(struct conversion *cv, const struct node *at, const char *fmt, ...)
 {
     va_list args;
     if (cv->error.status != KAP_OK)
@@ -22,8 +22,8 @@ void convert_refuse(struct conversion *cv, const struct node *at, const char *fm
     va_start(args, fmt);
     (void)kap_vfail(&cv->error, KAP_EINVAL, fmt, args);
     va_end(args);
-    if (at && *at->shown)
-        (void)kap_wrap(&cv->error, "%s", at->shown);
+    if (at && *at->original_key)
+        (void)kap_wrap(&cv->error, "%s", at->original_key);
     (void)kap_wrap(&cv->error, "%s:%zu", cv->path, at ? at->line : 1);
 }
 
@@ -31,11 +31,11 @@ __attribute__((format(printf, 4, 0))) static void add_remark(struct conversion *
                                                              const char *fmt, va_list args)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (cv->is_dry)
+    if (cv->is_dry_run)
         return;
-    kap_buf_addf(&text, "%s%s", at->shown, *at->shown ? ": " : "");
+    kap_buf_addf(&text, "%s%s", at->original_key, *at->original_key ? ": " : "");
     kap_buf_vaddf(&text, fmt, args);
-    cv->remarks = KAP_ARENA_ROOM(cv->arena, cv->remarks, cv->nremarks);
+    cv->remarks = KAP_ARENA_GROW(cv->arena, cv->remarks, cv->nremarks);
     cv->remarks[cv->nremarks++] = (struct remark){ at->line, is_loss, kap_arena_strdup(cv->arena, text.p) };
 }
 
@@ -72,7 +72,7 @@ struct node *node_use(struct conversion *cv, struct node *n, enum node_kind kind
         return NULL;
     n->is_used = true;
     if (n->kind != kind && n->kind != NODE_NULL)
-        convert_refuse(cv, n, "expected %s, found %s", names[kind], names[n->kind]);
+        convert_report_error(cv, n, "expected %s, found %s", names[kind], names[n->kind]);
     return n->kind == kind ? n : NULL;
 }
 
@@ -101,7 +101,7 @@ bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bo
         if (kap_str_is_nocase(kap_str(n->text), words[i]))
             return i % 2 == 1;
     if (n)
-        convert_refuse(cv, n, "must be true or false, not \"%s\"", n->text);
+        convert_report_error(cv, n, "must be true or false, not \"%s\"", n->text);
     return otherwise;
 }
 
@@ -116,11 +116,11 @@ int64_t node_take_duration(struct conversion *cv, struct node *map, const char *
          kap_duration_parse_go(kap_str(n->text), &ns, NULL) == KAP_OK) &&
         ns >= 0)
         return ns;
-    convert_refuse(cv, n, "\"%s\" is no duration, such as 30s or 1h30m", n->text);
+    convert_report_error(cv, n, "\"%s\" is no duration, such as 30s or 1h30m", n->text);
     return otherwise_ns;
 }
 
-json_t *convert_write_duration(int64_t ns)
+json_t *convert_duration_to_json(int64_t ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_duration_format_influx(&text, ns);
@@ -139,7 +139,7 @@ void node_use_all(struct node *n)
 static struct node *copy_node(struct conversion *cv, const struct node *from)
 {
     struct node *n = KAP_ARENA_NEW(cv->arena, struct node), **end = &n->first;
-    *n = (struct node){ from->kind, from->key, from->shown, from->text, from->line };
+    *n = (struct node){ from->kind, from->key, from->original_key, from->text, from->line };
     for (const struct node *child = from->first; child; child = child->next, end = &(*end)->next)
         *end = copy_node(cv, child);
     return n;
@@ -162,11 +162,11 @@ static struct node *make_node(struct conversion *cv, const struct kap_map *lines
 {
     struct node *n = KAP_ARENA_NEW(cv->arena, struct node), **end = &n->first;
     n->kind = json_is_object(v) ? NODE_MAP : json_is_array(v) ? NODE_LIST : json_is_string(v) ? NODE_TEXT : NODE_NULL;
-    n->key = n->shown = kap_arena_strdup(cv->arena, key);
+    n->key = n->original_key = kap_arena_strdup(cv->arena, key);
     n->text = kap_arena_str(cv->arena, kap_json_text(v)).p;
     n->line = line;
     if (strlen(n->text) != json_string_length(v))
-        convert_refuse(cv, n, "it has a null character");
+        convert_report_error(cv, n, "it has a null character");
     for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it), end = &(*end)->next) {
         const char *name = json_object_iter_key(it);
         *end = make_node(cv, lines, json_object_iter_value(it), name, kap_yaml_find_line(lines, v, name));
@@ -200,7 +200,7 @@ static void decode_secret(struct conversion *cv, const struct node *data)
     for (struct node *file = data->first; file; file = file->next) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (!kap_base64_decode(&text, kap_str_trim(kap_str(file->text))))
-            convert_refuse(cv, file, "the data of a Secret must be in base64");
+            convert_report_error(cv, file, "the data of a Secret must be in base64");
         file->text = kap_arena_str(cv->arena, kap_buf_str(&text)).p;
     }
 }
@@ -218,10 +218,10 @@ static struct node *read_embedded(struct conversion *cv, const struct node *docu
         return NULL;
     if (strcmp(kind->text, "Secret") == 0 && strcmp(key, "data") == 0)
         decode_secret(cv, data);
-    cv->embedded = data;
+    cv->embedded_files = data;
     for (size_t i = 0; i < file->line; i++)
         kap_buf_addc(&text, '\n');
-    kap_buf_adds(&text, file->text + kap_utf8_mark(kap_str(file->text)));
+    kap_buf_adds(&text, file->text + kap_utf8_bom_length(kap_str(file->text)));
     return cv->error.status == KAP_OK ? read_documents(cv, kap_buf_str(&text)) : NULL;
 }
 
@@ -230,7 +230,7 @@ static void choose_document(struct conversion *cv, struct node *first)
     for (struct node *document = first; document; document = document->next) {
         if (!cv->root && node_find(document, "route")) {
             cv->root = document;
-        } else if (cv->root && cv->embedded && node_find(document, "kind")) {
+        } else if (cv->root && cv->embedded_files && node_find(document, "kind")) {
             convert_note(cv, document, "this resource is not read");
         } else if (cv->root || !node_find(document, "kind")) {
             convert_report_loss(cv, document, "this document is left out: a configuration is one document");
@@ -243,12 +243,12 @@ static void choose_document(struct conversion *cv, struct node *first)
 void convert_read_file(struct conversion *cv)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (kap_program_read(cv->path, &text, &cv->error) != KAP_OK)
+    if (kap_program_read_file(cv->path, &text, &cv->error) != KAP_OK)
         return;
     struct node *first = read_documents(cv, kap_buf_str(&text));
     choose_document(cv, first);
     if (!node_use(cv, cv->root, NODE_MAP))
-        convert_refuse(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
+        convert_report_error(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
 }
 
 /* --- other files --- */
@@ -288,7 +288,7 @@ static const char *read_named_file(struct conversion *cv, const struct node *pat
     struct kap_error err;
     json_t *found = convert_find_files(cv, path);
     const char *first = json_string_value(json_array_get(found, 0));
-    enum kap_status st = first ? kap_program_read(first, &text, &err)
+    enum kap_status st = first ? kap_program_read_file(first, &text, &err)
                                : kap_fail(&err, KAP_ENOTFOUND, "there is no file %s", path->text);
     const struct kap_str value = kap_str_trim(kap_buf_str(&text));
     if (st == KAP_OK && value.n == 0)
@@ -307,7 +307,7 @@ const char *node_take_secret(struct conversion *cv, struct node *map, const char
     if (!path || !*path->text)
         return text;
     if (*text)
-        convert_refuse(cv, path, "only one of it and %s can be set", key);
+        convert_report_error(cv, path, "only one of it and %s can be set", key);
     return read_named_file(cv, path);
 }
 
@@ -317,7 +317,7 @@ const char *convert_make_id(struct conversion *cv, const char *folder, const cha
 {
     KAP_AUTO_BUF struct kap_buf stem = { 0 };
     const bool is_element = strchr(folder, '@') != NULL; /* of a section, whose name is in ASCII and has no dots */
-    const struct kap_str cut = kap_utf8_cut(kap_str(name), ID_BYTES);
+    const struct kap_str cut = kap_utf8_cut(kap_str(name), MAX_ID_BYTES);
     for (size_t at = 0, n; at < cut.n; at += n) {
         uint32_t rune = 0;
         n = kap_utf8_decode(cut.p + at, cut.n - at, &rune);

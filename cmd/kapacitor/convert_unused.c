@@ -4,7 +4,7 @@
 /* Keys of Alertmanager 0.34 that some or all handlers have no equivalent of. Each has a space on both sides. */
 static const struct {
     const char *keys, *consequence;
-} known[] = {
+} unsupported_keys[] = {
     { " proxy_url no_proxy proxy_from_environment proxy_connect_header ",
       "handlers have no proxy of their own; requests follow the server's https_proxy, http_proxy and no_proxy" },
     { " oauth2 basic_auth authorization bearer_token bearer_token_file http_headers files password_ref username_ref "
@@ -37,9 +37,9 @@ static const struct {
 static const char *find_consequence(const char *key)
 {
     KAP_AUTO_FREE char *word = kap_asprintf(" %s ", key);
-    for (size_t i = 0; i < KAP_COUNT(known); i++)
-        if (strstr(known[i].keys, word))
-            return known[i].consequence;
+    for (size_t i = 0; i < KAP_COUNT(unsupported_keys); i++)
+        if (strstr(unsupported_keys[i].keys, word))
+            return unsupported_keys[i].consequence;
     return NULL;
 }
 
@@ -49,11 +49,11 @@ static bool is_unset(const struct node *n)
 }
 
 /* `in_service`: the node is below a destination, or below the global settings of all destinations. */
-static void report_children(struct conversion *cv, const struct node *parent, bool is_idle, bool in_service)
+static void report_children(struct conversion *cv, const struct node *parent, bool is_unreached, bool in_service)
 {
     for (const struct node *n = parent->first; n; n = n->next) {
         if (n->is_used) {
-            report_children(cv, n, is_idle || n->is_idle, in_service || strstr(n->key, "_config"));
+            report_children(cv, n, is_unreached || n->is_unreached, in_service || strstr(n->key, "_config"));
             continue;
         }
         const bool is_general = strcmp(n->key, "labels") == 0 || strcmp(n->key, "tracing") == 0 ||
@@ -61,7 +61,7 @@ static void report_children(struct conversion *cv, const struct node *parent, bo
         const char *consequence = in_service != is_general ? find_consequence(n->key) : NULL;
         if (!consequence)
             convert_report_loss(cv, n, "unknown key at this place; it has no effect");
-        else if (!is_idle && !is_unset(n))
+        else if (!is_unreached && !is_unset(n))
             convert_report_loss(cv, n, "%s", consequence);
     }
 }

@@ -15,13 +15,13 @@ static struct {
     const char *tick, *type, *template_id, *vars, *file, *note;
     bool no_reload;
     struct kap_flag_list dbrps;
-} given;
+} options;
 
 /* --- parts of a definition --- */
 
 typedef enum kap_status (*read_fn)(struct kap_str text, json_t **ret, struct kap_error *err);
 
-static enum kap_status read_values(struct kap_str text, json_t **ret, struct kap_error *err)
+static enum kap_status parse_object(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     json_t *tree = NULL;
     KAP_TRY(kap_yaml_read(text, NULL, &tree, err));
@@ -30,20 +30,20 @@ static enum kap_status read_values(struct kap_str text, json_t **ret, struct kap
         return KAP_OK;
     }
     json_decref(tree);
-    return kap_no_object(text, err);
+    return kap_fail_not_an_object(text, err);
 }
 
 static enum kap_status read_file(const char *path, read_fn read, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_program_read(path, &text, err));
+    KAP_TRY(kap_program_read_file(path, &text, err));
     return read(kap_buf_str(&text), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
 static enum kap_status put_script(json_t *body, const char *path, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_program_read(path, &text, err));
+    KAP_TRY(kap_program_read_file(path, &text, err));
     if (json_object_set_new(body, "script", json_stringn(text.n ? text.p : "", text.n)) != 0)
         return kap_fail(err, KAP_EINVAL, "%s is not valid UTF-8", path);
     return KAP_OK;
@@ -58,7 +58,7 @@ static bool has_extension(const char *path, const char *extension)
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err)
 {
     json_t *tree = NULL;
-    KAP_TRY(read_file(path, read_values, &tree, err));
+    KAP_TRY(read_file(path, parse_object, &tree, err));
     json_t *inside = json_object_get(tree, "vars");
     const bool is_task_file = json_is_object(inside) && json_object_get(inside, "type") == NULL;
     json_t *vars = is_task_file ? inside : tree;
@@ -71,7 +71,7 @@ enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
-static enum kap_status put_file(json_t *body, const char *path, const char *id, struct kap_error *err)
+static enum kap_status put_task_file(json_t *body, const char *path, const char *id, struct kap_error *err)
 {
     if (!has_extension(path, ".yaml") && !has_extension(path, ".yml") && !has_extension(path, ".json"))
         return kap_fail(err, KAP_EINVAL, "bad file extension. Must be YAML or JSON");
@@ -86,58 +86,58 @@ static enum kap_status put_file(json_t *body, const char *path, const char *id, 
     return same ? KAP_OK : kap_fail(err, KAP_EINVAL, "Task id given on command line does not match id in %s", path);
 }
 
-static enum kap_status collect(const char *id, json_t *body, struct kap_error *err)
+static enum kap_status build_body(const char *id, json_t *body, struct kap_error *err)
 {
-    if (given.file)
-        return put_file(body, given.file, id, err);
-    if (given.tick)
-        KAP_TRY(put_script(body, given.tick, err));
-    if (given.type && (strcmp(given.type, "stream") == 0 || strcmp(given.type, "batch") == 0))
-        json_object_set_new(body, "type", json_string(given.type));
-    else if (given.type)
-        return kap_fail(err, KAP_EINVAL, "-type must be stream or batch, not \"%s\"", given.type);
-    if (given.template_id)
-        json_object_set_new(body, "template-id", json_string(given.template_id));
+    if (options.file)
+        return put_task_file(body, options.file, id, err);
+    if (options.tick)
+        KAP_TRY(put_script(body, options.tick, err));
+    if (options.type && (strcmp(options.type, "stream") == 0 || strcmp(options.type, "batch") == 0))
+        json_object_set_new(body, "type", json_string(options.type));
+    else if (options.type)
+        return kap_fail(err, KAP_EINVAL, "-type must be stream or batch, not \"%s\"", options.type);
+    if (options.template_id)
+        json_object_set_new(body, "template-id", json_string(options.template_id));
     json_t *dbrps = json_array();
     json_object_set_new(body, "dbrps", dbrps);
-    for (size_t i = 0; i < given.dbrps.n; i++)
-        KAP_TRY(kap_dbrp_parse(given.dbrps.v[i], dbrps, err));
-    return given.vars ? kap_command_put_vars(body, given.vars, err) : KAP_OK;
+    for (size_t i = 0; i < options.dbrps.n; i++)
+        KAP_TRY(kap_dbrp_parse(options.dbrps.v[i], dbrps, err));
+    return options.vars ? kap_command_put_vars(body, options.vars, err) : KAP_OK;
 }
 
 /* --- creating and changing --- */
 
 /* Creates an object, or changes the one that there is. `reloads`: an enabled task is reloaded by the same request, so
  * that it misses no point and its unchanged nodes keep their state. */
-static enum kap_status create_or_change(struct kap_client *c, const char *list, const char *id, json_t *body,
+static enum kap_status create_or_update(struct kap_client *c, const char *list, const char *id, json_t *body,
                                         bool reloads, struct kap_buf *path, struct kap_error *err)
 {
     json_t *before = NULL;
     kap_buf_addf(path, "%s/", list);
     kap_client_escape(path, id);
-    const enum kap_status there = kap_client_json(c, "GET", path->p, NULL, &before, err);
+    const enum kap_status lookup_status = kap_client_call_json(c, "GET", path->p, NULL, &before, err);
     const bool is_enabled = kap_str_is(kap_str(json_string_value(json_object_get(before, "status"))), "enabled");
     json_decref(before);
-    if (there == KAP_ENOTFOUND) {
+    if (lookup_status == KAP_ENOTFOUND) {
         json_object_set_new(body, "id", json_string(id));
-        return kap_client_json(c, "POST", list, body, NULL, err);
+        return kap_client_call_json(c, "POST", list, body, NULL, err);
     }
-    KAP_TRY(there);
+    KAP_TRY(lookup_status);
     if (!reloads || !is_enabled)
-        return kap_client_json(c, "PATCH", path->p, body, NULL, err);
+        return kap_client_call_json(c, "PATCH", path->p, body, NULL, err);
     json_object_set_new(body, "status", json_string("enabled"));
     json_object_set_new(body, "reload", json_true());
-    KAP_TRY(kap_client_json(c, "PATCH", path->p, body, NULL, err));
+    KAP_TRY(kap_client_call_json(c, "PATCH", path->p, body, NULL, err));
     return kap_command_finish_reload(c, path->p, err);
 }
 
-static int script_failed(const struct kap_error *err, const json_t *body, bool is_template)
+static int report_script_failure(const struct kap_error *err, const json_t *body, bool is_template)
 {
     const json_t *script = json_object_get(body, "script");
-    kap_program_failed(err);
+    kap_program_report_error(err);
     if (json_is_string(script))
-        kap_command_show_mistake(kap_strn(json_string_value(script), json_string_length(script)), err->msg,
-                                 is_template);
+        kap_command_show_script_error(kap_strn(json_string_value(script), json_string_length(script)), err->msg,
+                                      is_template);
     return KAP_EXIT_FAILED;
 }
 
@@ -158,22 +158,22 @@ static bool read_arguments(const struct kap_command *self, char **args, size_t n
     size_t used;
     struct kap_error err;
     if (n == 0 || args[0][0] == '-') {
-        *code = kap_command_misused(self, missing);
+        *code = kap_command_usage_error(self, missing);
         return false;
     }
     if (kap_flags_parse(self->flags, args + 1, n - 1, &used, &err) != KAP_OK) {
-        *code = kap_command_misused(self, err.msg);
+        *code = kap_command_usage_error(self, err.msg);
         return false;
     }
     if (used != n - 1) {
         KAP_AUTO_FREE char *what = kap_asprintf("Unexpected argument \"%s\".", args[1 + used]);
-        *code = kap_command_misused(self, what);
+        *code = kap_command_usage_error(self, what);
         return false;
     }
     return true;
 }
 
-static int define(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int define_task(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
     if (!read_arguments(self, args, n, "Must provide a task ID.", &code))
@@ -181,12 +181,12 @@ static int define(struct kap_client *c, const struct kap_command *self, char **a
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     json_t *body = json_object();
-    enum kap_status st = collect(args[0], body, &err);
-    if (given.note)
-        json_object_set_new(body, "note", json_string(given.note));
+    enum kap_status st = build_body(args[0], body, &err);
+    if (options.note)
+        json_object_set_new(body, "note", json_string(options.note));
     if (st == KAP_OK)
-        st = create_or_change(c, "/tasks", args[0], body, !given.no_reload, &path, &err);
-    code = st == KAP_OK ? 0 : script_failed(&err, body, false);
+        st = create_or_update(c, "/tasks", args[0], body, !options.no_reload, &path, &err);
+    code = st == KAP_OK ? 0 : report_script_failure(&err, body, false);
     if (st == KAP_OK)
         show_warnings(c, "tasks", json_pack("{s:O}", args[0], json_object_get(body, "script") ? body : json_null()));
     json_decref(body);
@@ -201,11 +201,11 @@ static int define_template(struct kap_client *c, const struct kap_command *self,
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     json_t *body = json_object();
-    enum kap_status st = collect(args[0], body, &err);
+    enum kap_status st = build_body(args[0], body, &err);
     json_object_del(body, "dbrps");
     if (st == KAP_OK)
-        st = create_or_change(c, "/templates", args[0], body, false, &path, &err);
-    code = st == KAP_OK ? 0 : script_failed(&err, body, true);
+        st = create_or_update(c, "/templates", args[0], body, false, &path, &err);
+    code = st == KAP_OK ? 0 : report_script_failure(&err, body, true);
     if (st == KAP_OK)
         show_warnings(c, "templates", json_pack("{s:O}", args[0], body));
     json_decref(body);
@@ -225,13 +225,13 @@ static enum kap_status put_handler(struct kap_client *c, const json_t *spec, str
     kap_buf_adds(&list, "/handlers");
     kap_buf_addf(&path, "%s/", list.p);
     kap_client_escape(&path, id);
-    const enum kap_status there = kap_client_json(c, "GET", path.p, NULL, NULL, err);
-    if (there == KAP_OK)
-        return kap_client_json(c, "PUT", path.p, spec, NULL, err);
-    return there == KAP_ENOTFOUND ? kap_client_json(c, "POST", list.p, spec, NULL, err) : there;
+    const enum kap_status lookup_status = kap_client_call_json(c, "GET", path.p, NULL, NULL, err);
+    if (lookup_status == KAP_OK)
+        return kap_client_call_json(c, "PUT", path.p, spec, NULL, err);
+    return lookup_status == KAP_ENOTFOUND ? kap_client_call_json(c, "POST", list.p, spec, NULL, err) : lookup_status;
 }
 
-static void add_kind_meant(const json_t *spec, struct kap_error *err)
+static void suggest_handler_kind(const json_t *spec, struct kap_error *err)
 {
     const char *kind = json_string_value(json_object_get(spec, "kind")),
                *meant = kind ? kap_suggest_handler_kind(kind) : NULL;
@@ -243,7 +243,7 @@ static void add_kind_meant(const json_t *spec, struct kap_error *err)
 static int define_topic_handler(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_misused(self, "Must provide a path to a handler file.");
+        return kap_command_usage_error(self, "Must provide a path to a handler file.");
     struct kap_error err;
     json_t *list = NULL, *defined = json_object();
     enum kap_status st = read_file(args[0], kap_handler_file_read, &list, &err);
@@ -257,36 +257,36 @@ static int define_topic_handler(struct kap_client *c, const struct kap_command *
         if (st == KAP_OK)
             json_object_set(defined, key, spec);
         else
-            add_kind_meant(spec, &err);
+            suggest_handler_kind(spec, &err);
     }
     if (json_object_size(defined))
         show_warnings(c, "handlers", json_incref(defined));
     json_decref(defined);
     json_decref(list);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 static const struct kap_flag task_flags[] = {
-    { KAP_FLAG_STRING, "tick", &given.tick, "File with the TICKscript." },
-    { KAP_FLAG_STRING, "type", &given.type, "stream or batch." },
-    { KAP_FLAG_LIST, "dbrp", &given.dbrps,
+    { KAP_FLAG_STRING, "tick", &options.tick, "File with the TICKscript." },
+    { KAP_FLAG_STRING, "type", &options.type, "stream or batch." },
+    { KAP_FLAG_LIST, "dbrp", &options.dbrps,
       "Database and retention policy, \"db\".\"rp\"; may be given several times." },
-    { KAP_FLAG_STRING, "template", &given.template_id, "Template to make the task from." },
-    { KAP_FLAG_STRING, "vars", &given.vars, "File with values for the script's variables, JSON or YAML." },
-    { KAP_FLAG_STRING, "file", &given.file, "File with the whole definition, JSON or YAML." },
-    { KAP_FLAG_STRING, "note", &given.note, "The reason for the change; `kapacitor versions` shows it." },
-    { KAP_FLAG_BOOL, "no-reload", &given.no_reload, "Leave a running task as it is." },
+    { KAP_FLAG_STRING, "template", &options.template_id, "Template to make the task from." },
+    { KAP_FLAG_STRING, "vars", &options.vars, "File with values for the script's variables, JSON or YAML." },
+    { KAP_FLAG_STRING, "file", &options.file, "File with the whole definition, JSON or YAML." },
+    { KAP_FLAG_STRING, "note", &options.note, "The reason for the change; `kapacitor versions` shows it." },
+    { KAP_FLAG_BOOL, "no-reload", &options.no_reload, "Leave a running task as it is." },
     { 0 },
 };
 static const struct kap_flag template_flags[] = {
-    { KAP_FLAG_STRING, "tick", &given.tick, "File with the TICKscript." },
-    { KAP_FLAG_STRING, "type", &given.type, "stream or batch." },
+    { KAP_FLAG_STRING, "tick", &options.tick, "File with the TICKscript." },
+    { KAP_FLAG_STRING, "type", &options.type, "stream or batch." },
     { 0 },
 };
 
 const struct kap_command kap_define_commands[] = {
     { "define", "Create or change a task; a running one is reloaded. Omitted options keep their values.",
-      "TASK-ID [options]", task_flags, define, "<tasks>" },
+      "TASK-ID [options]", task_flags, define_task, "<tasks>" },
     { "define-template", "Create or change a template; its tasks are reloaded.", "TEMPLATE-ID [options]",
       template_flags, define_template, "<templates>" },
     { "define-topic-handler", "Create or change handlers of topics from a YAML or JSON file.", "FILE", NULL,

@@ -42,33 +42,33 @@ void definitions_done(struct definitions *d)
         kap_free(d->v[i].path);
         kap_free(d->v[i].error);
         json_decref(d->v[i].body);
-        json_decref(d->v[i].written);
+        json_decref(d->v[i].unresolved_body);
     }
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
-        kap_free(d->ignored[kind]);
-    kap_free(d->rules.ignored);
+        kap_free(d->nested_file[kind]);
+    kap_free(d->rules.nested_file);
     json_decref(d->rules.warnings);
     kap_free(d->v);
     *d = (struct definitions){ 0 };
 }
 
-static int compare(const struct definition *d, enum definition_kind kind, const char *id)
+static int compare_kind_and_id(const struct definition *d, enum definition_kind kind, const char *id)
 {
     return d->kind != kind ? (d->kind > kind) - (d->kind < kind) : strcmp(d->id, id);
 }
 
 /* Files of the same one stand in the order of their names. */
-static int in_order(const void *a, const void *b)
+static int compare_definitions(const void *a, const void *b)
 {
     const struct definition *x = a, *y = b;
-    const int order = compare(x, y->kind, y->id);
+    const int order = compare_kind_and_id(x, y->kind, y->id);
     return order == 0 && x->path && y->path ? strcmp(x->path, y->path) : order;
 }
 
 void definitions_sort(struct definitions *d)
 {
     if (d->n > 0)
-        qsort(d->v, d->n, sizeof *d->v, in_order);
+        qsort(d->v, d->n, sizeof *d->v, compare_definitions);
 }
 
 const struct definition *definitions_find(const struct definitions *d, enum definition_kind kind, const char *id)
@@ -76,15 +76,15 @@ const struct definition *definitions_find(const struct definitions *d, enum defi
     size_t from = 0, to = d->n;
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
-        if (compare(&d->v[middle], kind, id) < 0)
+        if (compare_kind_and_id(&d->v[middle], kind, id) < 0)
             from = middle + 1;
         else
             to = middle;
     }
-    return from < d->n && compare(&d->v[from], kind, id) == 0 ? &d->v[from] : NULL;
+    return from < d->n && compare_kind_and_id(&d->v[from], kind, id) == 0 ? &d->v[from] : NULL;
 }
 
-static void add(struct definitions *d, struct definition one)
+static void add_definition(struct definitions *d, struct definition one)
 {
     KAP_GROW(d->v, d->cap, d->n + 1);
     d->v[d->n++] = one;
@@ -92,8 +92,8 @@ static void add(struct definitions *d, struct definition one)
 
 /* ---- a directory ---- */
 
-static enum kap_status evaluate(struct kap_tick_script *script, bool is_template, bool *ret_needs_dbrp,
-                                struct kap_error *err)
+static enum kap_status evaluate_script(struct kap_tick_script *script, bool is_template, bool *ret_needs_dbrp,
+                                       struct kap_error *err)
 {
     const struct kap_tick_options opt = { .registry = &kap_client_registry,
                                           .type = KAP_TASK_INVALID,
@@ -116,7 +116,7 @@ static enum kap_status read_script(struct kap_str text, bool is_task, json_t *bo
     const enum kap_status st = type == KAP_TASK_INVALID ? kap_fail(err, KAP_EINVAL,
                                                                    "the script starts from neither stream nor "
                                                                    "batch, or from both")
-                                                        : evaluate(script, !is_task, &needs_dbrp, err);
+                                                        : evaluate_script(script, !is_task, &needs_dbrp, err);
     kap_tick_script_free(script);
     KAP_TRY(st);
     if (is_task && n == 0 && needs_dbrp)
@@ -153,10 +153,10 @@ static enum kap_status read_handler(const json_t *body, char **id, struct kap_er
     return st;
 }
 
-static enum kap_status read_one(struct definition *d, struct kap_error *err)
+static enum kap_status read_definition(struct definition *d, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_program_read(d->path, &text, err));
+    KAP_TRY(kap_program_read_file(d->path, &text, err));
     const struct kap_str s = kap_buf_str(&text);
     if (d->kind == DEFINITION_INHIBITION)
         return kap_inhibition_read_file(kap_str(d->id), s, &d->body, err);
@@ -170,14 +170,14 @@ static enum kap_status read_one(struct definition *d, struct kap_error *err)
     return read_script(s, d->kind == DEFINITION_TASK, d->body, err);
 }
 
-static void is_broken(struct definition *d, const char *why)
+static void mark_broken(struct definition *d, const char *why)
 {
     d->error = kap_strdup(why);
     json_decref(d->body);
     d->body = NULL;
 }
 
-static struct definition definition_of(enum definition_kind kind, const char *path)
+static struct definition make_definition(enum definition_kind kind, const char *path)
 {
     struct definition d = { .kind = kind };
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dot = strrchr(name, '.');
@@ -186,35 +186,35 @@ static struct definition definition_of(enum definition_kind kind, const char *pa
     return d;
 }
 
-static void take_file(struct definitions *all, enum definition_kind kind, const char *path)
+static void add_single_definition(struct definitions *all, enum definition_kind kind, const char *path)
 {
     struct kap_error err;
-    struct definition d = definition_of(kind, path);
-    if (read_one(&d, &err) != KAP_OK || secrets_insert_placeholders(&d, &err) != KAP_OK)
-        is_broken(&d, err.msg);
-    add(all, d);
+    struct definition d = make_definition(kind, path);
+    if (read_definition(&d, &err) != KAP_OK || secrets_insert_placeholders(&d, &err) != KAP_OK)
+        mark_broken(&d, err.msg);
+    add_definition(all, d);
 }
 
 /* All that it holds. */
-static void take_handlers(struct definitions *all, const char *path)
+static void add_handler_file(struct definitions *all, const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     json_t *list = NULL;
-    struct definition d = definition_of(DEFINITION_HANDLER, path);
-    if (kap_program_read(d.path, &text, &err) != KAP_OK ||
+    struct definition d = make_definition(DEFINITION_HANDLER, path);
+    if (kap_program_read_file(d.path, &text, &err) != KAP_OK ||
         kap_handler_file_read(kap_buf_str(&text), &list, &err) != KAP_OK) {
-        is_broken(&d, err.msg);
-        add(all, d);
+        mark_broken(&d, err.msg);
+        add_definition(all, d);
         return;
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         if (i)
-            d = definition_of(DEFINITION_HANDLER, path);
+            d = make_definition(DEFINITION_HANDLER, path);
         d.body = json_incref(json_array_get(list, i));
         if (secrets_insert_placeholders(&d, &err) != KAP_OK || read_handler(d.body, &d.id, &err) != KAP_OK)
-            is_broken(&d, err.msg);
-        add(all, d);
+            mark_broken(&d, err.msg);
+        add_definition(all, d);
     }
     json_decref(list);
 }
@@ -222,45 +222,47 @@ static void take_handlers(struct definitions *all, const char *path)
 void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path)
 {
     if (kind == DEFINITION_HANDLER)
-        take_handlers(all, path);
+        add_handler_file(all, path);
     else
-        take_file(all, kind, path);
+        add_single_definition(all, kind, path);
 }
 
 /* The first file counts. */
-static void refuse_doubles(struct definitions *d)
+static void refuse_duplicates(struct definitions *d)
 {
     for (size_t i = 1; i < d->n; i++) {
-        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s", definition_names[d->v[i].kind].one);
-        if (!d->v[i].error && compare(&d->v[i - 1], d->v[i].kind, d->v[i].id) == 0)
-            is_broken(&d->v[i], why);
+        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s",
+                                               definition_names[d->v[i].kind].singular);
+        if (!d->v[i].error && compare_kind_and_id(&d->v[i - 1], d->v[i].kind, d->v[i].id) == 0)
+            mark_broken(&d->v[i], why);
     }
 }
 
-static bool is_test(const char *path)
+static bool is_test_file(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error ignored; /* The reader of tasks reports it. */
-    return strcasestr(path, ".test.") && kap_program_read(path, &text, &ignored) == KAP_OK &&
+    return strcasestr(path, ".test.") && kap_program_read_file(path, &text, &ignored) == KAP_OK &&
            kap_task_file_is_test(path, kap_buf_str(&text));
 }
 
 #define RULE_FILES DEFINITION_KINDS /* in place of a kind, for finding files */
 
-static bool wanted_here(enum definition_kind kind, const char *path)
+static bool is_definition_file(enum definition_kind kind, const char *path)
 {
     if (kind == RULE_FILES)
         return kap_rule_file_has_extension(path);
     const struct kap_str s = kap_str(path);
-    const bool script = kap_str_has_extension(s, ".tick");
-    const bool tree = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
-                      kap_str_has_extension(s, ".json");
-    return (script && kind <= DEFINITION_TASK) || (tree && kind != DEFINITION_TEMPLATE && !is_test(path));
+    const bool is_script = kap_str_has_extension(s, ".tick");
+    const bool is_yaml_or_json = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
+                                 kap_str_has_extension(s, ".json");
+    return (is_script && kind <= DEFINITION_TASK) ||
+           (is_yaml_or_json && kind != DEFINITION_TEMPLATE && !is_test_file(path));
 }
 
 /* The path of a file below `folder` that may be a definition; the caller's. Hidden folders, such as those of Git and of
  * Kubernetes, are skipped. */
-static char *find_nested(enum definition_kind kind, const char *folder, int depth)
+static char *find_nested_file(enum definition_kind kind, const char *folder, int depth)
 {
     enum { DEPTH_MAX = 8 }; /* Links may form a loop. */
     DIR *d = depth < DEPTH_MAX ? opendir(folder) : NULL;
@@ -270,7 +272,7 @@ static char *find_nested(enum definition_kind kind, const char *folder, int dept
     for (const struct dirent *e; !found && (e = readdir(d)) != NULL;) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
         if (e->d_name[0] != '.')
-            found = depth && wanted_here(kind, path) ? KAP_STEAL(path) : find_nested(kind, path, depth + 1);
+            found = depth && is_definition_file(kind, path) ? KAP_STEAL(path) : find_nested_file(kind, path, depth + 1);
     }
     closedir(d);
     return found;
@@ -294,7 +296,7 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
 static bool is_misnamed_file(enum definition_kind kind, const char *path)
 {
     const char *name = strrchr(path, '/') + 1, *dot = strrchr(name, '.');
-    if (!dot || name[0] == '.' || strchr(dot, '~') || wanted_here(kind, path) || is_test(path))
+    if (!dot || name[0] == '.' || strchr(dot, '~') || is_definition_file(kind, path) || is_test_file(path))
         return false;
     return strcasestr(dot, ".tic") ||
            (kind != DEFINITION_TEMPLATE && (strcasestr(dot, ".y") || strcasestr(dot, ".jso")));
@@ -311,7 +313,7 @@ static bool is_misnamed_folder(enum definition_kind kind, const char *name)
 {
     const struct definition_names *right = get_names(kind);
     return strcmp(name, right->folder) != 0 && strlen(name) <= strlen(right->folder) + 1 &&
-           (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->one, strlen(right->one)) == 0);
+           (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->singular, strlen(right->singular)) == 0);
 }
 
 /* Repositories have other YAML files at their top, so the content decides. */
@@ -319,7 +321,7 @@ static bool is_stray_rule_file(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
-    return wanted_here(RULE_FILES, path) && kap_program_read(path, &text, &err) == KAP_OK && text.n > 0 &&
+    return is_definition_file(RULE_FILES, path) && kap_program_read_file(path, &text, &err) == KAP_OK && text.n > 0 &&
            strstr(text.p, "groups:") && strstr(text.p, "alert:") && strstr(text.p, "expr:");
 }
 
@@ -360,10 +362,10 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     if (n < 0 && errno != ENOENT && kind <= DEFINITION_INHIBITION)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
     all->has_folder[kind] = n >= 0;
-    all->ignored[kind] = find_nested(kind, folder, 0);
+    all->nested_file[kind] = find_nested_file(kind, folder, 0);
     for (int i = 0; i < n; i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
-        if (wanted_here(kind, path))
+        if (is_definition_file(kind, path))
             definitions_add_file(all, kind, path);
         kap_free(entries[i]);
     }
@@ -379,10 +381,10 @@ static enum kap_status read_rule_files(const char *dir, struct definitions *all,
     if (n < 0 && errno != ENOENT && errno != ENOTDIR)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
     all->rules.has_folder = n >= 0;
-    all->rules.ignored = find_nested(RULE_FILES, folder, 0);
+    all->rules.nested_file = find_nested_file(RULE_FILES, folder, 0);
     for (int i = 0; i < n; i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
-        if (wanted_here(RULE_FILES, path))
+        if (is_definition_file(RULE_FILES, path))
             rules_add_file(all, path);
         kap_free(entries[i]);
     }
@@ -393,11 +395,11 @@ static enum kap_status read_rule_files(const char *dir, struct definitions *all,
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err)
 {
     struct definitions all = { 0 };
-    DIR *there = opendir(dir);
-    if (!there)
+    DIR *opened = opendir(dir);
+    if (!opened)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s%s", dir, strerror(errno),
                         errno == ENOTDIR ? "; give the directory that has folders such as tasks and rules" : "");
-    closedir(there);
+    closedir(opened);
     enum kap_status st = read_rule_files(dir, &all, err);
     for (int kind = 0; kind < DEFINITION_KINDS && st == KAP_OK; kind++)
         st = read_folder(dir, (enum definition_kind)kind, &all, err);
@@ -406,7 +408,7 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
         return st;
     }
     definitions_sort(&all);
-    refuse_doubles(&all);
+    refuse_duplicates(&all);
     *ret = all;
     return KAP_OK;
 }
@@ -414,41 +416,41 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
 /* ---- a server ---- */
 
 /* The members of an answer that a definition is made of. */
-static json_t *pick(const json_t *from, const char *const *members)
+static json_t *pick_fields(const json_t *from, const char *const *keys)
 {
     json_t *body = json_object();
-    for (; *members; members++) {
-        json_t *v = json_object_get(from, *members);
+    for (; *keys; keys++) {
+        json_t *v = json_object_get(from, *keys);
         if (v)
-            json_object_set(body, *members, v);
+            json_object_set(body, *keys, v);
     }
     return body;
 }
 
-static void take_list(struct definitions *all, enum definition_kind kind, const json_t *list, const char *topic,
-                      const char *const *members)
+static void add_listed(struct definitions *all, enum definition_kind kind, const json_t *list, const char *topic,
+                       const char *const *keys)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
         const char *id = json_string_value(json_object_get(one, "id"));
         if (!id)
             continue;
-        struct definition d = { .kind = kind, .body = pick(one, members) };
+        struct definition d = { .kind = kind, .body = pick_fields(one, keys) };
         d.id = topic ? kap_asprintf("%s/%s", topic, id) : kap_strdup(id);
         if (topic) {
             json_object_set_new(d.body, "topic", json_string(topic));
             json_object_set_new(d.body, "id", json_string(id));
         }
-        add(all, d);
+        add_definition(all, d);
     }
 }
 
-static const char *const handler_members[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
-                                               "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
-                                               "always-end", "fallback", "group", "title", "text",    NULL };
+static const char *const handler_keys[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
+                                            "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
+                                            "always-end", "fallback", "group", "title", "text",    NULL };
 
 /* Replaces nanoseconds by a text like "5m". */
-static void spell_duration(json_t *object, const char *key)
+static void format_duration_field(json_t *object, const char *key)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const json_t *ns = json_object_get(object, key);
@@ -458,16 +460,16 @@ static void spell_duration(json_t *object, const char *key)
     json_object_set_new(object, key, json_string(text.p));
 }
 
-static void spell_group_times(const json_t *handler)
+static void format_group_times(const json_t *handler)
 {
-    spell_duration(json_object_get(handler, "group"), "wait");
-    spell_duration(json_object_get(handler, "group"), "interval");
+    format_duration_field(json_object_get(handler, "group"), "wait");
+    format_duration_field(json_object_get(handler, "group"), "interval");
 }
 
 static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     json_t *topics = NULL;
-    KAP_TRY(kap_client_json(c, "GET", "/alerts/topics", NULL, &topics, err));
+    KAP_TRY(kap_client_call_json(c, "GET", "/alerts/topics", NULL, &topics, err));
     const json_t *list = json_object_get(topics, "topics");
     enum kap_status st = KAP_OK;
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
@@ -479,11 +481,11 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
         kap_buf_adds(&path, "/alerts/topics/");
         kap_client_escape(&path, topic);
         kap_buf_adds(&path, "/handlers");
-        st = kap_client_json(c, "GET", path.p, NULL, &handlers, err);
+        st = kap_client_call_json(c, "GET", path.p, NULL, &handlers, err);
         const json_t *defined = json_object_get(handlers, "handlers");
         for (size_t k = 0; k < json_array_size(defined); k++)
-            spell_group_times(json_array_get(defined, k));
-        take_list(all, DEFINITION_HANDLER, defined, topic, handler_members);
+            format_group_times(json_array_get(defined, k));
+        add_listed(all, DEFINITION_HANDLER, defined, topic, handler_keys);
         json_decref(handlers);
     }
     json_decref(topics);
@@ -493,12 +495,12 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
 /* Kapacitor 1.x and release 0.3.0 have none. */
 static enum kap_status fetch_inhibitions(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
-    static const char *const members[] = { "source", "target", "equal", NULL };
-    json_t *answer = NULL;
-    const enum kap_status st = kap_client_json(c, "GET", definition_names[DEFINITION_INHIBITION].list, NULL, &answer,
-                                               err);
-    take_list(all, DEFINITION_INHIBITION, json_object_get(answer, "inhibitions"), NULL, members);
-    json_decref(answer);
+    static const char *const keys[] = { "source", "target", "equal", NULL };
+    json_t *response = NULL;
+    const enum kap_status st = kap_client_call_json(c, "GET", definition_names[DEFINITION_INHIBITION].api_path, NULL,
+                                                    &response, err);
+    add_listed(all, DEFINITION_INHIBITION, json_object_get(response, "inhibitions"), NULL, keys);
+    json_decref(response);
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
@@ -519,7 +521,7 @@ static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct ka
         kap_buf_adds(&path, "/tasks/");
         kap_client_escape(&path, id ? id : "");
         kap_buf_adds(&path, "?script-format=raw");
-        st = kap_client_json(c, "GET", path.p, NULL, &task, err);
+        st = kap_client_call_json(c, "GET", path.p, NULL, &task, err);
         if (st == KAP_OK)
             json_array_set_new(*ret, i, task);
     }
@@ -528,28 +530,30 @@ static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct ka
     return st;
 }
 
-static enum kap_status fetch(struct kap_client *c, struct definitions *all, bool handlers, struct kap_error *err)
+static enum kap_status fetch_definitions(struct kap_client *c, struct definitions *all, bool with_handlers,
+                                         struct kap_error *err)
 {
-    static const char *const template_members[] = { "type", "script", NULL };
-    static const char *const task_members[] = { "type", "script", "dbrps", "status", "template-id", "vars", NULL };
+    static const char *const template_keys[] = { "type", "script", NULL };
+    static const char *const task_keys[] = { "type", "script", "dbrps", "status", "template-id", "vars", NULL };
     json_t *list = NULL;
     KAP_TRY(kap_command_list(c, "/templates", "templates", NULL, 0, "&script-format=raw&fields=type&fields=script",
                              &list, err));
-    take_list(all, DEFINITION_TEMPLATE, list, NULL, template_members);
+    add_listed(all, DEFINITION_TEMPLATE, list, NULL, template_keys);
     json_decref(list);
     KAP_TRY(fetch_tasks(c, &list, err));
-    take_list(all, DEFINITION_TASK, list, NULL, task_members);
+    add_listed(all, DEFINITION_TASK, list, NULL, task_keys);
     json_decref(list);
-    if (!handlers)
+    if (!with_handlers)
         return KAP_OK;
     KAP_TRY(fetch_handlers(c, all, err));
     return fetch_inhibitions(c, all, err);
 }
 
-static enum kap_status fetch_sorted(struct kap_client *c, bool handlers, struct definitions *ret, struct kap_error *err)
+static enum kap_status fetch_sorted(struct kap_client *c, bool with_handlers, struct definitions *ret,
+                                    struct kap_error *err)
 {
     struct definitions all = { 0 };
-    const enum kap_status st = fetch(c, &all, handlers, err);
+    const enum kap_status st = fetch_definitions(c, &all, with_handlers, err);
     if (st != KAP_OK) {
         definitions_done(&all);
         return st;
@@ -572,46 +576,47 @@ enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions
 static enum kap_status fetch_body(struct kap_client *c, struct definition *d, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    kap_buf_addf(&path, "%s/", definition_names[d->kind].list);
+    kap_buf_addf(&path, "%s/", definition_names[d->kind].api_path);
     kap_client_escape(&path, d->id);
-    if (kap_client_json(c, "GET", path.p, NULL, &d->body, err) != KAP_OK)
-        return kap_wrap(err, "%s %s", definition_names[d->kind].one, d->id);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &d->body, err) != KAP_OK)
+        return kap_wrap(err, "%s %s", definition_names[d->kind].singular, d->id);
     json_object_del(d->body, "id"); /* The name of the file is the ID. */
-    json_object_del(d->body, definition_names[d->kind].one);
+    json_object_del(d->body, definition_names[d->kind].singular);
     return KAP_OK;
 }
 
 enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_kind kind, bool with_bodies,
                                         struct definitions *all, struct kap_error *err)
 {
-    json_t *answer = NULL;
-    enum kap_status st = kap_client_json(c, "GET", "/oncall", NULL, &answer, err);
+    json_t *response = NULL;
+    enum kap_status st = kap_client_call_json(c, "GET", "/oncall", NULL, &response, err);
     if (st == KAP_ENOTFOUND)
         return KAP_OK;
-    const json_t *list = json_object_get(answer, definition_names[kind].folder);
+    const json_t *list = json_object_get(response, definition_names[kind].folder);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
         struct definition d = { kind, kap_strdup(kap_json_get_cstr(json_array_get(list, i), "id")) };
         st = with_bodies ? fetch_body(c, &d, err) : KAP_OK;
-        add(all, d);
+        add_definition(all, d);
     }
-    json_decref(answer);
+    json_decref(response);
     return st;
 }
 
 enum kap_status definitions_add_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
-    json_t *answer = NULL, *silence;
+    json_t *response = NULL, *silence;
     size_t i;
-    const enum kap_status st = kap_client_json(c, "GET", definition_names[DEFINITION_SILENCE].list, NULL, &answer, err);
-    json_array_foreach(json_object_get(answer, "silences"), i, silence)
+    const enum kap_status st = kap_client_call_json(c, "GET", definition_names[DEFINITION_SILENCE].api_path, NULL,
+                                                    &response, err);
+    json_array_foreach(json_object_get(response, "silences"), i, silence)
     {
         json_t *body = kap_silence_make_file(silence);
         if (body && !kap_silence_file_has_expired(body))
-            add(all, (struct definition){ DEFINITION_SILENCE, kap_strdup(kap_json_get_cstr(silence, "id")),
-                                          .body = json_incref(body) });
+            add_definition(all, (struct definition){ DEFINITION_SILENCE, kap_strdup(kap_json_get_cstr(silence, "id")),
+                                                     .body = json_incref(body) });
         json_decref(body);
     }
-    json_decref(answer);
+    json_decref(response);
     definitions_sort(all);
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
@@ -637,8 +642,8 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
     json_t *body;
     *ret = (struct definitions){ 0 };
     for (int kind = DEFINITION_TEMPLATE; kind <= DEFINITION_HANDLER; kind++) {
-        json_object_foreach(json_object_get(json, definition_names[kind].folder), id, body)
-            add(ret, (struct definition){ (enum definition_kind)kind, kap_strdup(id), .body = json_incref(body) });
+        json_object_foreach(json_object_get(json, definition_names[kind].folder), id, body) add_definition(
+            ret, (struct definition){ (enum definition_kind)kind, kap_strdup(id), .body = json_incref(body) });
     }
     definitions_sort(ret);
 }
@@ -647,7 +652,7 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
 
 /* A script in the canonical layout, so that layout is no difference, and without the lines that name its databases, which
  * may also stand beside the script. */
-static void canonical_script(struct kap_str text, struct kap_buf *out)
+static void write_canonical_script(struct kap_str text, struct kap_buf *out)
 {
     struct kap_tick_script *script;
     struct kap_error err;
@@ -666,7 +671,7 @@ static void canonical_script(struct kap_str text, struct kap_buf *out)
 }
 
 /* Those that the script names, else those beside it. The caller's; NULL: there are none. */
-static json_t *databases_of(const json_t *body)
+static json_t *get_databases(const json_t *body)
 {
     struct kap_tick_script *script;
     const struct kap_dbrp *dbrps;
@@ -683,7 +688,7 @@ static json_t *databases_of(const json_t *body)
 }
 
 /* Vars as values: durations may be written in several ways, descriptions do not count. */
-static void canonical_vars(const json_t *vars, struct kap_buf *out)
+static void write_canonical_vars(const json_t *vars, struct kap_buf *out)
 {
     struct kap_tick_vars v;
     struct kap_error err;
@@ -704,14 +709,14 @@ static void canonical_vars(const json_t *vars, struct kap_buf *out)
     json_decref(copy);
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     const char *const *x = a, *const *y = b;
     return strcmp(*x, *y);
 }
 
 /* "db"."rp", a line each, in order: their order means nothing. */
-static void canonical_dbrps(const json_t *list, struct kap_buf *out)
+static void write_canonical_dbrps(const json_t *list, struct kap_buf *out)
 {
     const size_t n = json_array_size(list);
     KAP_AUTO_FREE char **lines = KAP_ARRAY(char *, n + 1);
@@ -719,21 +724,21 @@ static void canonical_dbrps(const json_t *list, struct kap_buf *out)
         const json_t *one = json_array_get(list, i);
         lines[i] = kap_asprintf("\"%s\".\"%s\"", kap_json_get_str(one, "db").p, kap_json_get_str(one, "rp").p);
     }
-    qsort(lines, n, sizeof *lines, by_text);
+    qsort(lines, n, sizeof *lines, compare_strings);
     for (size_t i = 0; i < n; i++) {
         kap_buf_addf(out, "%s\n", lines[i]);
         kap_free(lines[i]);
     }
 }
 
-static void canonical(const char *member, const json_t *v, struct kap_buf *out)
+static void write_canonical_field(const char *key, const json_t *v, struct kap_buf *out)
 {
-    if (strcmp(member, "script") == 0 && json_is_string(v)) {
-        canonical_script(kap_strn(json_string_value(v), json_string_length(v)), out);
-    } else if (strcmp(member, "vars") == 0) {
-        canonical_vars(v, out);
-    } else if (strcmp(member, "dbrps") == 0) {
-        canonical_dbrps(v, out);
+    if (strcmp(key, "script") == 0 && json_is_string(v)) {
+        write_canonical_script(kap_strn(json_string_value(v), json_string_length(v)), out);
+    } else if (strcmp(key, "vars") == 0) {
+        write_canonical_vars(v, out);
+    } else if (strcmp(key, "dbrps") == 0) {
+        write_canonical_dbrps(v, out);
     } else if (json_is_string(v)) {
         kap_buf_addn(out, json_string_value(v), json_string_length(v));
     } else {
@@ -742,7 +747,7 @@ static void canonical(const char *member, const json_t *v, struct kap_buf *out)
     }
 }
 
-static void show_diff(struct kap_str before, struct kap_str after, const char *margin, struct kap_buf *out)
+static void write_diff(struct kap_str before, struct kap_str after, const char *margin, struct kap_buf *out)
 {
     struct kap_lines a = kap_lines_of(before), b = kap_lines_of(after);
     struct kap_diff d = kap_diff(&a, &b, 2);
@@ -757,31 +762,31 @@ static void show_diff(struct kap_str before, struct kap_str after, const char *m
     kap_free(b.v);
 }
 
-static bool says_nothing(const json_t *v)
+static bool is_empty_value(const json_t *v)
 {
     return v == NULL || json_is_null(v) || (json_is_string(v) && json_string_length(v) == 0) ||
            (json_is_object(v) && json_object_size(v) == 0) || (json_is_array(v) && json_array_size(v) == 0);
 }
 
-static bool same_member(const char *member, const json_t *wanted, const json_t *had, const char *margin,
-                        struct kap_buf *why)
+static bool is_same_field(const char *key, const json_t *wanted, const json_t *current, const char *margin,
+                          struct kap_buf *diff)
 {
-    if (says_nothing(wanted) && says_nothing(had))
+    if (is_empty_value(wanted) && is_empty_value(current))
         return true;
     KAP_AUTO_BUF struct kap_buf before = { 0 };
     KAP_AUTO_BUF struct kap_buf after = { 0 };
-    if (had)
-        canonical(member, had, &before);
+    if (current)
+        write_canonical_field(key, current, &before);
     if (wanted)
-        canonical(member, wanted, &after);
+        write_canonical_field(key, wanted, &after);
     if (kap_str_eq(kap_buf_str(&before), kap_buf_str(&after)))
         return true;
     if (memchr(kap_buf_str(&before).p, '\n', before.n) || memchr(kap_buf_str(&after).p, '\n', after.n)) {
-        kap_buf_addf(why, "%s%s:\n", margin, member);
+        kap_buf_addf(diff, "%s%s:\n", margin, key);
         KAP_AUTO_FREE char *inner = kap_asprintf("%s  ", margin);
-        show_diff(kap_buf_str(&before), kap_buf_str(&after), inner, why);
+        write_diff(kap_buf_str(&before), kap_buf_str(&after), inner, diff);
     } else {
-        kap_buf_addf(why, "%s%s: %s -> %s\n", margin, member, before.n ? before.p : "(none)",
+        kap_buf_addf(diff, "%s%s: %s -> %s\n", margin, key, before.n ? before.p : "(none)",
                      after.n ? after.p : "(none)");
     }
     return false;
@@ -798,58 +803,57 @@ static json_t *normalise_handler(const json_t *body)
     kap_json_tree_init(&j, &tree);
     kap_handler_spec_json(&spec, &j);
     json_t *normal = kap_json_tree_done(&j);
-    spell_duration(normal, "repeat");
-    spell_group_times(normal);
+    format_duration_field(normal, "repeat");
+    format_group_times(normal);
     kap_handler_spec_done(&spec);
     return normal;
 }
 
 /* What the file leaves out is to go, except always-end, which the server may have added. */
-static bool same_handler(const json_t *wanted, const json_t *had, const char *margin, struct kap_buf *why)
+static bool is_same_handler(const json_t *wanted, const json_t *current, const char *margin, struct kap_buf *diff)
 {
-    json_t *after = normalise_handler(wanted), *before = normalise_handler(had);
+    json_t *after = normalise_handler(wanted), *before = normalise_handler(current);
     bool same = true;
-    for (const char *const *member = handler_members; *member; member++)
-        if (json_object_get(after, *member) || strcmp(*member, "always-end") != 0)
-            same &= same_member(*member, json_object_get(after, *member), json_object_get(before, *member), margin,
-                                why);
+    for (const char *const *key = handler_keys; *key; key++)
+        if (json_object_get(after, *key) || strcmp(*key, "always-end") != 0)
+            same &= is_same_field(*key, json_object_get(after, *key), json_object_get(before, *key), margin, diff);
     json_decref(after);
     json_decref(before);
     return same;
 }
 
-bool definition_is_same(const struct definition *wanted, const struct definition *had, const char *margin,
-                        struct kap_buf *why)
+bool definition_is_same(const struct definition *wanted, const struct definition *current, const char *margin,
+                        struct kap_buf *diff)
 {
-    const char *member;
+    const char *key;
     json_t *v;
     bool same = true;
     const bool is_task = wanted->kind == DEFINITION_TASK;
     if (wanted->kind == DEFINITION_HANDLER)
-        return same_handler(wanted->body, had->body, margin, why);
-    json_object_foreach(wanted->body, member, v)
+        return is_same_handler(wanted->body, current->body, margin, diff);
+    json_object_foreach(wanted->body, key, v)
     {
-        if (!is_task || strcmp(member, "dbrps") != 0)
-            same &= same_member(member, v, json_object_get(had->body, member), margin, why);
+        if (!is_task || strcmp(key, "dbrps") != 0)
+            same &= is_same_field(key, v, json_object_get(current->body, key), margin, diff);
     }
     if (wanted->is_rule) /* Each byte of a label counts, also in a line that looks like a dbrp statement. */
-        same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(had->body, "script"));
-    json_object_foreach(had->body, member, v)
+        same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(current->body, "script"));
+    json_object_foreach(current->body, key, v)
     {
         /* The server adds the author of a silence. */
-        if (had->kind == DEFINITION_SILENCE && !json_object_get(wanted->body, member) && strcmp(member, "author") != 0)
-            same &= same_member(member, NULL, v, margin, why);
+        if (current->kind == DEFINITION_SILENCE && !json_object_get(wanted->body, key) && strcmp(key, "author") != 0)
+            same &= is_same_field(key, NULL, v, margin, diff);
     }
-    json_t *databases = is_task ? databases_of(wanted->body) : NULL;
+    json_t *databases = is_task ? get_databases(wanted->body) : NULL;
     if (databases) {
-        json_t *now = databases_of(had->body);
-        same &= same_member("dbrps", databases, now, margin, why);
-        json_decref(now);
+        json_t *current_databases = get_databases(current->body);
+        same &= is_same_field("dbrps", databases, current_databases, margin, diff);
+        json_decref(current_databases);
         json_decref(databases);
     }
     if (wanted->kind == DEFINITION_TASK && !json_object_get(wanted->body, "status")) {
         json_t *enabled = json_string("enabled");
-        same &= same_member("status", enabled, json_object_get(had->body, "status"), margin, why);
+        same &= is_same_field("status", enabled, json_object_get(current->body, "status"), margin, diff);
         json_decref(enabled);
     }
     return same;
@@ -858,7 +862,7 @@ bool definition_is_same(const struct definition *wanted, const struct definition
 /* ---- files ---- */
 
 /* Whether the script itself names the task's databases, all of them. */
-static bool names_databases(const json_t *body)
+static bool script_names_databases(const json_t *body)
 {
     struct kap_tick_script *script;
     struct kap_error err;
@@ -871,7 +875,7 @@ static bool names_databases(const json_t *body)
 }
 
 /* "telegraf", as TICKscript quotes names. */
-static void write_name(struct kap_buf *out, struct kap_str name)
+static void write_quoted_name(struct kap_buf *out, struct kap_str name)
 {
     kap_buf_addc(out, '"');
     for (size_t i = 0; i < name.n; i++) {
@@ -887,14 +891,14 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
     size_t i;
     json_t *one;
     const json_t *list = json_object_get(body, "dbrps");
-    if (names_databases(body))
+    if (script_names_databases(body))
         return true;
     json_array_foreach((json_t *)(uintptr_t)list, i, one)
     {
         kap_buf_adds(text, "dbrp ");
-        write_name(text, kap_json_get_str(one, "db"));
+        write_quoted_name(text, kap_json_get_str(one, "db"));
         kap_buf_addc(text, '.');
-        write_name(text, kap_json_get_str(one, "rp"));
+        write_quoted_name(text, kap_json_get_str(one, "rp"));
         kap_buf_addc(text, '\n');
     }
     if (i)
@@ -903,7 +907,7 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
 }
 
 /* 20s rather than 20000000000. */
-static void readable_duration(json_t *var)
+static void format_duration_var(json_t *var)
 {
     const json_t *v = json_object_get(var, "value");
     if (!json_is_integer(v) || !kap_str_is(kap_json_get_str(var, "type"), "duration"))
@@ -913,8 +917,8 @@ static void readable_duration(json_t *var)
     json_object_set_new(var, "value", json_string(kap_buf_str(&b).p));
 }
 
-static enum kap_status task_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
-                                 struct kap_error *err)
+static enum kap_status format_task_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
+                                        struct kap_error *err)
 {
     static const char *const of_template[] = { "template-id", "dbrps", "vars", "status", NULL };
     static const char *const of_script[] = { "type", "dbrps", "status", "vars", "script", NULL };
@@ -927,10 +931,10 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
         return KAP_OK;
     }
     kap_buf_adds(name, ".yaml");
-    json_t *body = pick(d->body, from_template ? of_template : of_script);
+    json_t *body = pick_fields(d->body, from_template ? of_template : of_script);
     if (enabled)
         json_object_del(body, "status");
-    if (!from_template && names_databases(d->body))
+    if (!from_template && script_names_databases(d->body))
         json_object_del(body, "dbrps");
     if (!from_template && !has_vars)
         json_object_del(body, "vars");
@@ -939,39 +943,40 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
     json_object_foreach(json_object_get(body, "vars"), var_name, var)
     {
         json_object_del(var, "description");
-        readable_duration(var);
+        format_duration_var(var);
     }
     const enum kap_status st = kap_yaml_write(body, text, err);
     json_decref(body);
     return st;
 }
 
-static enum kap_status handler_file(const struct definition *d, struct kap_buf *text, struct kap_error *err)
+static enum kap_status format_handler_file(const struct definition *d, struct kap_buf *text, struct kap_error *err)
 {
-    json_t *body = pick(d->body, handler_members);
-    if (says_nothing(json_object_get(body, "match")))
+    json_t *body = pick_fields(d->body, handler_keys);
+    if (is_empty_value(json_object_get(body, "match")))
         json_object_del(body, "match");
-    if (says_nothing(json_object_get(body, "options")))
+    if (is_empty_value(json_object_get(body, "options")))
         json_object_del(body, "options");
     const enum kap_status st = kap_yaml_write(body, text, err);
     json_decref(body);
     return st;
 }
 
-enum kap_status definition_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
-                                struct kap_error *err)
+enum kap_status definition_format_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
+                                       struct kap_error *err)
 {
-    if (d->written)
-        return definition_file(&(struct definition){ d->kind, d->id, .body = d->written }, name, text, err);
+    if (d->unresolved_body)
+        return definition_format_file(&(struct definition){ d->kind, d->id, .body = d->unresolved_body }, name, text,
+                                      err);
     if (d->kind == DEFINITION_HANDLER) { /* no ID has an '@' in it */
         kap_buf_addf(name, "handlers/%s@", kap_json_get_str(d->body, "id").p);
         kap_link_escape(name, kap_json_get_str(d->body, "topic")); /* it may have slashes */
         kap_buf_adds(name, ".yaml");
-        return handler_file(d, text, err);
+        return format_handler_file(d, text, err);
     }
     kap_buf_addf(name, "%s/%s", definition_names[d->kind].folder, d->id);
     if (d->kind == DEFINITION_TASK)
-        return task_file(d, name, text, err);
+        return format_task_file(d, name, text, err);
     if (d->kind != DEFINITION_TEMPLATE) {
         kap_buf_adds(name, ".yaml");
         return kap_yaml_write(d->body, text, err);

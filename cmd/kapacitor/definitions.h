@@ -29,7 +29,7 @@ enum definition_kind {
 
 /* The names of a kind: "task", its folder "tasks", and the path of its list in the API. */
 extern const struct definition_names {
-    const char *one, *folder, *list;
+    const char *singular, *folder, *api_path;
 } definition_names[DEFINITION_KINDS];
 
 struct definition {
@@ -38,19 +38,19 @@ struct definition {
     char *path;   /* of its file; NULL: it is the server's */
     json_t *body; /* as the API takes it, without the ID; NULL: the file is broken, error says how */
     char *error;
-    bool is_rule;    /* a task of a rule file; its path is FILE:LINE */
-    bool is_held;    /* It is not applied, because the store refuses another rule of its file. */
-    json_t *written; /* the body with its references to secrets (secrets.h); NULL: it has none */
+    bool is_rule;            /* a task of a rule file; its path is FILE:LINE */
+    bool is_blocked;         /* It is not applied, because the store refuses another rule of its file. */
+    json_t *unresolved_body; /* the body with its references to secrets (secrets.h); NULL: it has none */
 };
 
 struct definitions { /* by kind, then ID */
     struct definition *v;
     size_t n, cap;
     bool has_folder[DEFINITION_KINDS];
-    char *ignored[DEFINITION_KINDS]; /* the path of a file in a subfolder, which is not read; NULL: there is none */
-    struct {                         /* the same for rule files */
+    char *nested_file[DEFINITION_KINDS]; /* the path of a file in a subfolder, which is not read; NULL: there is none */
+    struct {                             /* the same for rule files */
         bool has_folder;
-        char *ignored;
+        char *nested_file;
         json_t *warnings; /* [{place, message, harmless}] */
     } rules;
 };
@@ -82,10 +82,10 @@ void definitions_done(struct definitions *d);
 const struct definition *definitions_find(const struct definitions *d, enum definition_kind kind, const char *id);
 /* Whether the server's definition is what the file wants. If not, `why` gets lines that say what differs, each with
  * `margin` in front. */
-bool definition_is_same(const struct definition *wanted, const struct definition *had, const char *margin,
-                        struct kap_buf *why);
+bool definition_is_same(const struct definition *wanted, const struct definition *current, const char *margin,
+                        struct kap_buf *diff);
 /* The file for a definition: its name below the directory, and its text. */
-enum kap_status definition_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
-                                struct kap_error *err);
+enum kap_status definition_format_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
+                                       struct kap_error *err);
 
 #endif

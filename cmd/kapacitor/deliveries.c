@@ -4,13 +4,13 @@
 #include "client/table.h"
 #include "commands.h"
 
-static const struct kap_flag letter_flags[] = { KAP_JSON_FLAG, { 0 } };
+static const struct kap_flag json_flags[] = { KAP_JSON_FLAG, { 0 } };
 
-enum { LISTED = 8 }; /* columns at most */
+enum { MAX_COLUMNS = 8 }; /* columns at most */
 
-static void warn_of_missing(const json_t *answer, const char *name)
+static void warn_about_missing_members(const json_t *response, const char *name)
 {
-    const json_t *missing = json_object_get(answer, "missing");
+    const json_t *missing = json_object_get(response, "missing");
     for (size_t i = 0; i < json_array_size(missing); i++)
         fprintf(stderr, "warning: the %s of member %s are left out until it answers: %s\n", name,
                 kap_json_get_cstr(json_array_get(missing, i), "member"),
@@ -18,121 +18,119 @@ static void warn_of_missing(const json_t *answer, const char *name)
 }
 
 /* A list of objects under `name`: one column for each member. */
-static int list_all(struct kap_client *c, const char *name, const struct kap_text_column *columns,
-                    const char *const *members, size_t n)
+static int list_as_table(struct kap_client *c, const char *name, const struct kap_text_column *columns,
+                         const char *const *keys, size_t n)
 {
     struct kap_error err;
-    json_t *answer = NULL, *item;
+    json_t *response = NULL, *item;
     size_t i;
     KAP_AUTO_FREE char *path = kap_asprintf("/alerts/%s", name);
-    if (kap_client_json(c, "GET", path, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    warn_of_missing(answer, name);
+    if (kap_client_call_json(c, "GET", path, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    warn_about_missing_members(response, name);
     if (kap_command_json) {
-        json_t *all = json_incref(json_object_get(answer, name));
-        json_decref(answer);
+        json_t *all = json_incref(json_object_get(response, name));
+        json_decref(response);
         return kap_command_print_json(all);
     }
     struct kap_text_table *t = kap_text_table_new(columns, n);
-    json_array_foreach(json_object_get(answer, name), i, item)
+    json_array_foreach(json_object_get(response, name), i, item)
     {
-        char numbers[LISTED][24];
+        char numbers[MAX_COLUMNS][24];
         KAP_AUTO_BUF struct kap_buf time = { 0 };
-        const char *cells[LISTED];
+        const char *cells[MAX_COLUMNS];
         for (size_t k = 0; k < n; k++) {
-            const json_t *v = json_object_get(item, members[k]);
+            const json_t *v = json_object_get(item, keys[k]);
             snprintf(numbers[k], sizeof numbers[k], "%lld", (long long)json_integer_value(v));
             cells[k] = json_is_string(v) ? json_string_value(v) : json_is_integer(v) ? numbers[k] : "";
-            if (strcmp(members[k], "time") == 0 || strcmp(members[k], "since") == 0)
+            if (strcmp(keys[k], "time") == 0 || strcmp(keys[k], "since") == 0)
                 cells[k] = kap_command_shorten_time(cells[k], &time);
         }
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
-static int list_letters(struct kap_client *c)
+static int list_dead_letters(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },      { "Time", 0, false, false },  { "Topic", 0, false, false },
         { "Handler", 0, false, false }, { "Event", 0, false, false }, { "Level", 0, false, false },
         { "Error", 0, false, false },
     };
-    static const char *const members[] = { "id", "time", "topic", "handler", "event", "level", "error" };
-    return list_all(c, "dead-letters", columns, members, KAP_COUNT(columns));
+    static const char *const keys[] = { "id", "time", "topic", "handler", "event", "level", "error" };
+    return list_as_table(c, "dead-letters", columns, keys, KAP_COUNT(columns));
 }
 
-static int deliveries(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_deliveries(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false },    { "Handler", 0, false, false }, { "Event", 0, false, false },
         { "Level", 0, false, false },    { "State", 0, false, false },   { "Since", 0, false, false },
         { "Attempts", 0, false, false }, { "Error", 0, false, false },
     };
-    static const char *const members[] = {
-        "topic", "handler", "event", "level", "state", "since", "attempts", "error"
-    };
+    static const char *const keys[] = { "topic", "handler", "event", "level", "state", "since", "attempts", "error" };
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
-    return n ? kap_command_misused(self, "Takes no arguments")
-             : list_all(c, "deliveries", columns, members, KAP_COUNT(columns));
+        return kap_command_usage_error(self, err.msg);
+    return n ? kap_command_usage_error(self, "Takes no arguments")
+             : list_as_table(c, "deliveries", columns, keys, KAP_COUNT(columns));
 }
 
-static enum kap_status change_letter(struct kap_client *c, const char *letter, bool replay, struct kap_error *err)
+static enum kap_status replay_or_delete(struct kap_client *c, const char *letter, bool replay, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/alerts/dead-letters/");
     kap_client_escape(&path, letter);
     kap_buf_adds(&path, replay ? "/replay" : "");
-    return kap_client_json(c, replay ? "POST" : "DELETE", path.p, NULL, NULL, err);
+    return kap_client_call_json(c, replay ? "POST" : "DELETE", path.p, NULL, NULL, err);
 }
 
-static enum kap_status change_all(struct kap_client *c, bool replay, struct kap_error *err)
+static enum kap_status replay_or_delete_all(struct kap_client *c, bool replay, struct kap_error *err)
 {
-    json_t *answer = NULL, *letter;
+    json_t *response = NULL, *letter;
     size_t i;
-    KAP_TRY(kap_client_json(c, "GET", "/alerts/dead-letters", NULL, &answer, err));
-    warn_of_missing(answer, "dead-letters");
+    KAP_TRY(kap_client_call_json(c, "GET", "/alerts/dead-letters", NULL, &response, err));
+    warn_about_missing_members(response, "dead-letters");
     enum kap_status st = KAP_OK;
-    json_array_foreach(json_object_get(answer, "dead-letters"), i, letter)
+    json_array_foreach(json_object_get(response, "dead-letters"), i, letter)
     {
         KAP_AUTO_FREE char *number = kap_asprintf("%lld", (long long)json_integer_value(json_object_get(letter, "id")));
         if (st == KAP_OK && !json_is_true(json_object_get(letter, "replaying")))
-            st = change_letter(c, number, replay, err);
+            st = replay_or_delete(c, number, replay, err);
     }
-    json_decref(answer);
+    json_decref(response);
     return st;
 }
 
-static int dead_letters(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_dead_letters(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
-        return list_letters(c);
+        return list_dead_letters(c);
     const bool replay = n > 1 && strcmp(args[0], "replay") == 0;
     if (!replay && !(n > 1 && strcmp(args[0], "delete") == 0))
-        return kap_command_misused(self, "Must specify 'list', 'replay' or 'delete', the latter with IDs or 'all'");
+        return kap_command_usage_error(self, "Must specify 'list', 'replay' or 'delete', the latter with IDs or 'all'");
     enum kap_status st = KAP_OK;
     if (n == 2 && strcmp(args[1], "all") == 0)
-        st = change_all(c, replay, &err);
+        st = replay_or_delete_all(c, replay, &err);
     else
         for (size_t i = 1; i < n && st == KAP_OK; i++)
-            st = change_letter(c, args[i], replay, &err);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+            st = replay_or_delete(c, args[i], replay, &err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-const struct kap_command kap_alert_commands[] = {
-    { "deliveries", "List pending deliveries, with the last response of their endpoints.", "[-json]", letter_flags,
-      deliveries, NULL },
+const struct kap_command kap_delivery_commands[] = {
+    { "deliveries", "List pending deliveries, with the last response of their endpoints.", "[-json]", json_flags,
+      run_deliveries, NULL },
     { "dead-letters", "List, replay or delete deliveries that have failed permanently.",
       "list\n       kapacitor dead-letters replay all|ID...\n       kapacitor dead-letters delete all|ID...",
-      letter_flags, dead_letters, "list replay delete" },
+      json_flags, run_dead_letters, "list replay delete" },
     { 0 },
 };

@@ -39,20 +39,20 @@ static void add_message(struct kap_buf *b, const json_t *step)
 
 /* ---- a stream of traces ---- */
 
-struct follower {
+struct trace_reader {
     struct kap_buf line;
     bool (*fn)(void *ctx, json_t *trace); /* false: enough */
     void *ctx;
 };
 
-static bool take_piece(void *ctx, struct kap_str piece)
+static bool on_response_chunk(void *ctx, struct kap_str chunk)
 {
-    struct follower *f = ctx;
-    while (piece.n > 0) {
-        const char *newline = memchr(piece.p, '\n', piece.n);
-        const size_t n = newline ? (size_t)(newline - piece.p) + 1 : piece.n;
-        kap_buf_addn(&f->line, piece.p, n);
-        piece = kap_strn(piece.p + n, piece.n - n);
+    struct trace_reader *f = ctx;
+    while (chunk.n > 0) {
+        const char *newline = memchr(chunk.p, '\n', chunk.n);
+        const size_t n = newline ? (size_t)(newline - chunk.p) + 1 : chunk.n;
+        kap_buf_addn(&f->line, chunk.p, n);
+        chunk = kap_strn(chunk.p + n, chunk.n - n);
         if (!newline)
             return true;
         json_t *trace = json_loadb(f->line.p, f->line.n, 0, NULL);
@@ -66,22 +66,22 @@ static bool take_piece(void *ctx, struct kap_str piece)
 }
 
 /* `for_ns` 0: until the task or the user ends it. */
-static enum kap_status follow(struct kap_client *c, const char *task, const char *query, int64_t for_ns,
-                              bool (*fn)(void *ctx, json_t *trace), void *ctx, struct kap_error *err)
+static enum kap_status follow_traces(struct kap_client *c, const char *task, const char *query, int64_t for_ns,
+                                     bool (*fn)(void *ctx, json_t *trace), void *ctx, struct kap_error *err)
 {
-    struct follower f = { .fn = fn, .ctx = ctx };
+    struct trace_reader f = { .fn = fn, .ctx = ctx };
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/kapacitor/v1/trace/");
     kap_client_escape(&path, task);
     kap_buf_adds(&path, query);
-    const enum kap_status st = kap_client_follow(c, path.p, for_ns, take_piece, &f, err);
+    const enum kap_status st = kap_client_follow(c, path.p, for_ns, on_response_chunk, &f, err);
     kap_buf_done(&f.line);
     return st;
 }
 
 /* ---- trace ---- */
 
-static bool is_wanted(const json_t *trace)
+static bool matches_node_flag(const json_t *trace)
 {
     if (!only_node)
         return true;
@@ -96,19 +96,19 @@ static bool is_wanted(const json_t *trace)
     return false;
 }
 
-static void add_lines(struct kap_buf *b, const json_t *trace, const char *part, const char *text)
+static void add_lines(struct kap_buf *b, const json_t *trace, const char *part, const char *text_key)
 {
     size_t i;
     json_t *one;
     json_array_foreach(json_object_get(trace, part), i, one)
         kap_buf_addf(b, "    %-16s %s: %s\n", json_string_value(json_object_get(one, "node")), part,
-                     json_string_value(json_object_get(one, text)));
+                     json_string_value(json_object_get(one, text_key)));
 }
 
 static bool print_trace(void *ctx, json_t *trace)
 {
     int64_t *left = ctx;
-    if (!is_wanted(trace))
+    if (!matches_node_flag(trace))
         return true;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (kap_command_json) {
@@ -139,48 +139,48 @@ static enum kap_status check_node(struct kap_client *c, const char *task, struct
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf names = { 0 };
-    json_t *answer = NULL, *node;
+    json_t *response = NULL, *node;
     size_t i;
     bool found = false;
     kap_buf_adds(&path, "/explain/");
     kap_client_escape(&path, task);
-    KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &answer, err));
-    json_array_foreach(json_object_get(answer, "nodes"), i, node)
+    KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &response, err));
+    json_array_foreach(json_object_get(response, "nodes"), i, node)
     {
         const char *name = json_string_value(json_object_get(node, "node"));
         found |= strcmp(name, only_node) == 0;
         kap_buf_addf(&names, "%s%s", i ? ", " : "", name);
     }
-    json_decref(answer);
+    json_decref(response);
     return found ? KAP_OK
                  : kap_fail(err, KAP_EINVAL, "the task has no node %s; it has %s", only_node, kap_buf_str(&names).p);
 }
 
-static int trace(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_trace(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     int64_t left = -1;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one task ID");
+        return kap_command_usage_error(self, "Must specify one task ID");
     if (count && (!kap_str_to_i64(kap_str(count), &left) || left < 1))
-        return kap_command_misused(self, "-count is a number from 1 on");
+        return kap_command_usage_error(self, "-count is a number from 1 on");
     if (only_node && check_node(c, args[0], &err) != KAP_OK)
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     KAP_AUTO_BUF struct kap_buf query = { 0 };
     kap_buf_adds(&query, "?every=");
     kap_client_escape(&query, every ? every : "1");
     kap_buf_adds(&query, "&limit=");
     kap_client_escape(&query, limit ? limit : "20");
-    const enum kap_status st = follow(c, args[0], query.p, 0, print_trace, &left, &err);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    const enum kap_status st = follow_traces(c, args[0], query.p, 0, print_trace, &left, &err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 /* ---- explain ---- */
 
 /* {"node": the last step of it}. */
-static bool keep_last(void *ctx, json_t *trace)
+static bool remember_last_steps(void *ctx, json_t *trace)
 {
     size_t i;
     json_t *step;
@@ -189,13 +189,13 @@ static bool keep_last(void *ctx, json_t *trace)
     return true;
 }
 
-static void add_reasons(struct kap_buf *b, const json_t *list, const char *what, const char *text)
+static void add_reasons(struct kap_buf *b, const json_t *list, const char *what, const char *text_key)
 {
     size_t i;
     json_t *one;
     json_array_foreach(list, i, one)
         kap_buf_addf(b, "    %lld %s: %s\n", (long long)json_integer_value(json_object_get(one, "count")), what,
-                     json_string_value(json_object_get(one, text)));
+                     json_string_value(json_object_get(one, text_key)));
 }
 
 static void add_node(struct kap_buf *b, const json_t *node, const json_t *last)
@@ -219,9 +219,9 @@ static void add_node(struct kap_buf *b, const json_t *node, const json_t *last)
     json_object_foreach(json_object_get(node, "counters"), key, v)
         kap_buf_addf(b, "    %s: %lld\n", key, (long long)json_integer_value(v));
     const json_int_t in = json_integer_value(json_object_get(node, "in"));
-    const char *holds = json_string_value(json_object_get(node, "holds"));
-    if (holds && in > 0 && json_integer_value(json_object_get(node, "out")) == 0)
-        kap_buf_addf(b, "    nothing yet: %s\n", holds);
+    const char *buffering_reason = json_string_value(json_object_get(node, "holds"));
+    if (buffering_reason && in > 0 && json_integer_value(json_object_get(node, "out")) == 0)
+        kap_buf_addf(b, "    nothing yet: %s\n", buffering_reason);
     const json_t *step = json_object_get(last, name);
     if (step) {
         kap_buf_adds(b, "    last: ");
@@ -230,40 +230,40 @@ static void add_node(struct kap_buf *b, const json_t *node, const json_t *last)
     }
 }
 
-static int explain(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_explain(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     int64_t wait_ns = 2 * KAP_S;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one task ID");
+        return kap_command_usage_error(self, "Must specify one task ID");
     if (wait_for && (kap_duration_parse_go(kap_str(wait_for), &wait_ns, NULL) != KAP_OK || wait_ns < 0))
-        return kap_command_misused(self, "-wait is a duration such as 10s");
-    json_t *last = json_object(), *answer = NULL;
+        return kap_command_usage_error(self, "-wait is a duration such as 10s");
+    json_t *last = json_object(), *response = NULL;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/explain/");
     kap_client_escape(&path, args[0]);
     if (wait_ns > 0)
-        (void)follow(c, args[0], "?limit=1000", wait_ns, keep_last, last, &err);
-    const enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &answer, &err);
+        (void)follow_traces(c, args[0], "?limit=1000", wait_ns, remember_last_steps, last, &err);
+    const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, &err);
     if (st == KAP_OK && kap_command_json) {
-        json_object_set(answer, "last", last);
+        json_object_set(response, "last", last);
         json_decref(last);
-        return kap_command_print_json(answer);
+        return kap_command_print_json(response);
     }
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     size_t i;
     json_t *node;
-    const char *filled_from = json_string_value(json_object_get(answer, "filled_from"));
+    const char *filled_from = json_string_value(json_object_get(response, "filled_from"));
     if (filled_from)
         kap_buf_addf(&out, "filled from %s on\n", filled_from);
-    json_array_foreach(json_object_get(answer, "nodes"), i, node) add_node(&out, node, last);
-    json_array_foreach(json_object_get(answer, "warnings"), i, node)
+    json_array_foreach(json_object_get(response, "nodes"), i, node) add_node(&out, node, last);
+    json_array_foreach(json_object_get(response, "warnings"), i, node)
         kap_buf_addf(&out, "warning: %s\n", json_string_value(node));
-    json_decref(answer);
+    json_decref(response);
     json_decref(last);
-    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
+    return st == KAP_OK ? kap_command_print(&out) : kap_program_report_error(&err);
 }
 
 static const struct kap_flag explain_flags[] = {
@@ -280,10 +280,10 @@ static const struct kap_flag trace_flags[] = {
     { 0 },
 };
 
-const struct kap_command kap_insight_commands[] = {
+const struct kap_command kap_explain_commands[] = {
     { "explain", "Show what each node of a running task does, and why it drops points.",
-      "[-wait DURATION] [-json] TASK-ID", explain_flags, explain, "<tasks>" },
+      "[-wait DURATION] [-json] TASK-ID", explain_flags, run_explain, "<tasks>" },
     { "trace", "Follow points through the nodes of a running task.",
-      "[-count N] [-every N] [-limit N] [-node NAME] [-json] TASK-ID", trace_flags, trace, "<tasks>" },
+      "[-count N] [-every N] [-limit N] [-node NAME] [-json] TASK-ID", trace_flags, run_trace, "<tasks>" },
     { 0 },
 };

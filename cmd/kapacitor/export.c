@@ -15,8 +15,8 @@
 
 static struct {
     bool force;
-    struct secret_places secrets;
-} given;
+    struct secret_locations secrets;
+} options;
 
 static enum kap_status make_dir(const char *path, struct kap_error *err)
 {
@@ -36,7 +36,7 @@ static enum kap_status write_file(const char *path, struct kap_str text, struct 
 }
 
 /* A file of another definition would come back with the next apply. */
-static enum kap_status must_be_empty(const char *path, struct kap_error *err)
+static enum kap_status require_empty_folder(const char *path, struct kap_error *err)
 {
     DIR *d = opendir(path);
     bool empty = true;
@@ -44,7 +44,7 @@ static enum kap_status must_be_empty(const char *path, struct kap_error *err)
         empty &= e->d_name[0] == '.';
     if (d)
         closedir(d);
-    return empty || given.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
+    return empty || options.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
 }
 
 /* The folders of inhibitions, people and schedules are made only if there are any. */
@@ -58,17 +58,17 @@ static enum kap_status make_folders(const char *dir, const struct definitions *a
             is_needed |= all->v[i].kind == kind;
         if (is_needed)
             KAP_TRY(make_dir(folder, err));
-        KAP_TRY(must_be_empty(folder, err));
+        KAP_TRY(require_empty_folder(folder, err));
     }
     return KAP_OK;
 }
 
 /* The server hides options and the addresses of calendars from a reader, and applying such files would delete them.
  * Kapacitor 1.x has no /me and no readers. */
-static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *err)
+static enum kap_status require_full_access(struct kap_client *c, struct kap_error *err)
 {
     json_t *me = NULL;
-    const enum kap_status st = kap_client_json(c, "GET", "/me", NULL, &me, err);
+    const enum kap_status st = kap_client_call_json(c, "GET", "/me", NULL, &me, err);
     const bool is_reader = json_is_false(json_object_get(me, "may-change"));
     json_decref(me);
     if (is_reader)
@@ -79,18 +79,18 @@ static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *
 
 struct export_run {
     const char *dir;
-    struct definitions all, present; /* of the server, and of the directory */
-    json_t *files;                   /* the new text of each file by its path; null: the file is removed */
+    struct definitions on_server, in_directory; /* of the server, and of the directory */
+    json_t *files;                              /* the new text of each file by its path; null: the file is removed */
 };
 
-static enum kap_status fetch_rest(struct kap_client *c, struct definitions *all, struct kap_error *err)
+static enum kap_status fetch_on_call_and_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
     KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
     definitions_sort(all);
-    const bool has_secrets = all->n && all->v[all->n - 1].kind >= DEFINITION_HANDLER;
+    const bool may_have_secrets = all->n && all->v[all->n - 1].kind >= DEFINITION_HANDLER;
     KAP_TRY(definitions_add_silences(c, all, err));
-    return has_secrets ? must_be_complete(c, err) : KAP_OK;
+    return may_have_secrets ? require_full_access(c, err) : KAP_OK;
 }
 
 /* An unchanged file keeps its comments and its layout. */
@@ -126,15 +126,15 @@ static enum kap_status append_document(const char *path, struct kap_str text, st
 static enum kap_status rewrite_file(const struct export_run *r, const char *path, struct kap_buf *out,
                                     struct kap_error *err)
 {
-    for (size_t i = 0; i < r->present.n; i++) {
-        const struct definition *file = &r->present.v[i];
+    for (size_t i = 0; i < r->in_directory.n; i++) {
+        const struct definition *file = &r->in_directory.v[i];
         if (strcmp(file->path, path) != 0)
             continue;
         KAP_AUTO_BUF struct kap_buf name = { 0 }, text = { 0 };
-        const struct definition *d = definitions_find(&r->all, file->kind, file->id);
+        const struct definition *d = definitions_find(&r->on_server, file->kind, file->id);
         if (!d && file->error)
             return kap_fail(err, KAP_EINVAL, "%s: %s", path, file->error);
-        KAP_TRY(definition_file(d ? d : file, &name, &text, err));
+        KAP_TRY(definition_format_file(d ? d : file, &name, &text, err));
         KAP_TRY(append_document(path, kap_buf_str(&text), out, err));
     }
     return KAP_OK;
@@ -147,20 +147,20 @@ static bool is_script(const char *path)
 
 static enum kap_status collect_file(struct export_run *r, const struct definition *d, struct kap_error *err)
 {
-    const struct definition *file = definitions_find(&r->present, d->kind, d->id);
+    const struct definition *file = definitions_find(&r->in_directory, d->kind, d->id);
     KAP_AUTO_BUF struct kap_buf path = { 0 }, text = { 0 };
     if (d->is_rule || (file && is_unchanged(file, d)))
         return KAP_OK;
     kap_buf_addf(&path, "%s/", r->dir);
-    KAP_TRY(definition_file(d, &path, &text, err));
-    const bool stays = file && is_script(file->path) == is_script(path.p); /* A script cannot say "disabled". */
-    if (stays) {
+    KAP_TRY(definition_format_file(d, &path, &text, err));
+    const bool keeps_file = file && is_script(file->path) == is_script(path.p); /* A script cannot say "disabled". */
+    if (keeps_file) {
         kap_buf_reset(&text);
         KAP_TRY(rewrite_file(r, file->path, &text, err));
     } else if (file) {
         json_object_set_new_nocheck(r->files, file->path, json_null());
     }
-    json_object_set_new_nocheck(r->files, stays ? file->path : path.p,
+    json_object_set_new_nocheck(r->files, keeps_file ? file->path : path.p,
                                 json_stringn_nocheck(kap_buf_str(&text).p, text.n));
     return KAP_OK;
 }
@@ -168,11 +168,11 @@ static enum kap_status collect_file(struct export_run *r, const struct definitio
 static enum kap_status collect_rule_files(struct export_run *r, struct kap_error *err)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/" KAP_RULES_FOLDER, r->dir);
-    KAP_TRY(must_be_empty(folder, err));
-    for (size_t i = 0; i < r->present.n; i++) /* The tasks of a broken file would get a second file. */
-        if (r->present.v[i].is_rule && r->present.v[i].error)
-            return kap_fail(err, KAP_EINVAL, "%s: %s", r->present.v[i].path, r->present.v[i].error);
-    rules_collect_files(r->dir, &r->all, &r->present, r->files);
+    KAP_TRY(require_empty_folder(folder, err));
+    for (size_t i = 0; i < r->in_directory.n; i++) /* The tasks of a broken file would get a second file. */
+        if (r->in_directory.v[i].is_rule && r->in_directory.v[i].error)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", r->in_directory.v[i].path, r->in_directory.v[i].error);
+    rules_collect_files(r->dir, &r->on_server, &r->in_directory, r->files);
     return json_object_size(r->files) ? make_dir(folder, err) : KAP_OK;
 }
 
@@ -180,13 +180,13 @@ static enum kap_status write_files(struct export_run *r, struct kap_error *err)
 {
     const char *path;
     const json_t *text;
-    KAP_TRY(make_folders(r->dir, &r->all, err));
-    KAP_TRY(definitions_read(r->dir, &r->present, err));
+    KAP_TRY(make_folders(r->dir, &r->on_server, err));
+    KAP_TRY(definitions_read(r->dir, &r->in_directory, err));
     KAP_TRY(collect_rule_files(r, err));
-    KAP_TRY(secrets_export(r->dir, given.secrets, &r->present, &r->all, err));
-    for (size_t i = 0; i < r->all.n; i++)
-        if (collect_file(r, &r->all.v[i], err) != KAP_OK)
-            return kap_wrap(err, "%s %s", definition_names[r->all.v[i].kind].one, r->all.v[i].id);
+    KAP_TRY(secrets_export(r->dir, options.secrets, &r->in_directory, &r->on_server, err));
+    for (size_t i = 0; i < r->on_server.n; i++)
+        if (collect_file(r, &r->on_server.v[i], err) != KAP_OK)
+            return kap_wrap(err, "%s %s", definition_names[r->on_server.v[i].kind].singular, r->on_server.v[i].id);
     json_object_foreach(r->files, path, text)
     {
         if (json_is_string(text))
@@ -203,32 +203,32 @@ static enum kap_status write_files(struct export_run *r, struct kap_error *err)
 static int export_definitions(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
-    const char *dir = apply_take_directory(self, args, n, &code);
+    const char *dir = apply_parse_arguments(self, args, n, &code);
     if (!dir)
         return code;
-    if (given.secrets.folder && given.secrets.env_file)
-        return kap_command_misused(self, "Only one of -secret-files and -secret-env can be given.");
+    if (options.secrets.folder && options.secrets.env_file)
+        return kap_command_usage_error(self, "Only one of -secret-files and -secret-env can be given.");
     struct export_run r = { dir };
     struct kap_error err;
-    if (definitions_fetch(c, &r.all, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (definitions_fetch(c, &r.on_server, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     r.files = json_object();
-    enum kap_status st = fetch_rest(c, &r.all, &err);
+    enum kap_status st = fetch_on_call_and_silences(c, &r.on_server, &err);
     if (st == KAP_OK)
         st = write_files(&r, &err);
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_buf_addf(&out, "%zu definitions written to %s\n", r.all.n, dir);
+    kap_buf_addf(&out, "%zu definitions written to %s\n", r.on_server.n, dir);
     json_decref(r.files);
-    definitions_done(&r.all);
-    definitions_done(&r.present);
-    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
+    definitions_done(&r.on_server);
+    definitions_done(&r.in_directory);
+    return st == KAP_OK ? kap_command_print(&out) : kap_program_report_error(&err);
 }
 
 static const struct kap_flag export_flags[] = {
-    { KAP_FLAG_BOOL, "force", &given.force, "Write into a directory that holds definitions already." },
-    { KAP_FLAG_STRING, "secret-env", &given.secrets.env_file,
+    { KAP_FLAG_BOOL, "force", &options.force, "Write into a directory that holds definitions already." },
+    { KAP_FLAG_STRING, "secret-env", &options.secrets.env_file,
       "Refer to variables for secrets, and append these to this file as NAME='value'." },
-    { KAP_FLAG_STRING, "secret-files", &given.secrets.folder,
+    { KAP_FLAG_STRING, "secret-files", &options.secrets.folder,
       "Refer to files for secrets, and write these into this folder." },
     { 0 },
 };

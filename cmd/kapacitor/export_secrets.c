@@ -14,25 +14,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { NAME_BYTES = 200 };
+enum { MAX_NAME_BYTES = 200 };
 
 struct exporter {
-    struct secret_places places;
+    struct secret_locations locations;
     struct kap_buf prefix;         /* the folder of secrets, as definition files name it */
     json_t *secrets;               /* the new ones by name; null: a file refers to this name already */
     const struct definition *file; /* the present file of the current definition; NULL: it has no references */
-    json_t *known;                 /* the references of that file, by their secrets */
+    json_t *references;            /* the references of that file, by their secrets */
 };
 
 /* A value of a definition, and what is at the same place in its marks and in its present file. */
-struct position {
-    json_t *value, *mark, *written;
+struct cursor {
+    json_t *value, *masked, *in_file;
     const char *key, *name;
 };
 
-static bool has_place(const struct exporter *e)
+static bool has_location(const struct exporter *e)
 {
-    return e->places.folder || e->places.env_file;
+    return e->locations.folder || e->locations.env_file;
 }
 
 /* --- present references --- */
@@ -54,28 +54,28 @@ static void reserve_name(struct exporter *e, json_t *reference)
     json_object_set_new(e->secrets, slash ? slash + 1 : target, json_null());
 }
 
-static void note_secret(struct exporter *e, json_t *reference)
+static void remember_reference(struct exporter *e, json_t *reference)
 {
     json_t *secret = NULL;
-    struct kap_error ignored; /* keep_reference() reports it. */
+    struct kap_error ignored; /* should_keep_reference() reports it. */
     if (kap_reference_read(reference, e->file->path, &secret, &ignored) == KAP_OK)
-        json_object_set(e->known, json_string_value(secret), reference);
+        json_object_set(e->references, json_string_value(secret), reference);
     json_decref(secret);
 }
 
 /* Whether the reference at this place stays. It cannot if its secret differs, and the new one has a place. */
-static bool keep_reference(const struct exporter *e, const struct position *at)
+static bool should_keep_reference(const struct exporter *e, const struct cursor *at)
 {
     json_t *secret = NULL;
     struct kap_error err;
-    if (!e->file || !kap_is_reference(at->written))
+    if (!e->file || !kap_is_reference(at->in_file))
         return false;
-    const bool is_read = kap_reference_read(at->written, e->file->path, &secret, &err) == KAP_OK;
+    const bool is_read = kap_reference_read(at->in_file, e->file->path, &secret, &err) == KAP_OK;
     const bool is_equal = json_equal(secret, at->value);
     json_decref(secret);
     if (is_equal)
         return true;
-    if (json_object_get(e->known, json_string_value(at->value)) || (is_read && has_place(e)))
+    if (json_object_get(e->references, json_string_value(at->value)) || (is_read && has_location(e)))
         return false;
     fprintf(stderr, "%s: warning: %s keeps its reference, but %s%s\n", e->file->path, at->key,
             is_read ? "the server has another secret" : "was not compared: ", is_read ? "" : err.msg);
@@ -84,10 +84,10 @@ static bool keep_reference(const struct exporter *e, const struct position *at)
 
 /* --- new references --- */
 
-static json_t *add_secret(struct exporter *e, const struct position *at)
+static json_t *add_secret(struct exporter *e, const struct cursor *at)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 }, unique = { 0 };
-    for (const char *p = at->name; *p && name.n < NAME_BYTES; p++)
+    for (const char *p = at->name; *p && name.n < MAX_NAME_BYTES; p++)
         kap_buf_addc(&name, (char)(isalnum((unsigned char)*p) ? toupper((unsigned char)*p) : '_'));
     kap_buf_add(&unique, kap_buf_str(&name));
     for (int i = 2; json_object_get(e->secrets, unique.p); i++) {
@@ -95,23 +95,22 @@ static json_t *add_secret(struct exporter *e, const struct position *at)
         kap_buf_addf(&unique, "%s_%d", name.p, i);
     }
     json_object_set(e->secrets, unique.p, at->value);
-    return json_pack("{s:s+}", e->places.folder ? KAP_REFERENCE_FILE : KAP_REFERENCE_ENV, kap_buf_str(&e->prefix).p,
+    return json_pack("{s:s+}", e->locations.folder ? KAP_REFERENCE_FILE : KAP_REFERENCE_ENV, kap_buf_str(&e->prefix).p,
                      unique.p);
 }
 
 /* Sets *ret if the string is to be replaced. */
-static enum kap_status replace_string(struct exporter *e, const struct position *at, json_t **ret,
-                                      struct kap_error *err)
+static enum kap_status replace_string(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
 {
     const struct kap_str text = kap_json_text(at->value);
-    const bool is_secret = kap_is_reference(at->written) || secrets_is_marked(at->mark) ||
+    const bool is_secret = kap_is_reference(at->in_file) || secrets_is_masked(at->masked) ||
                            secrets_is_private_url(at->value);
-    if (!has_place(e) && json_equal(at->written, at->value))
+    if (!has_location(e) && json_equal(at->in_file, at->value))
         return KAP_OK;
-    *ret = json_deep_copy(keep_reference(e, at) ? at->written : json_object_get(e->known, text.p));
+    *ret = json_deep_copy(should_keep_reference(e, at) ? at->in_file : json_object_get(e->references, text.p));
     if (*ret || !is_secret)
         return KAP_OK;
-    if (!has_place(e))
+    if (!has_location(e))
         return kap_fail(err, KAP_EINVAL,
                         "its file has references, but none for the secret in %s: use -secret-files or -secret-env",
                         at->key);
@@ -121,38 +120,37 @@ static enum kap_status replace_string(struct exporter *e, const struct position 
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the folder of secrets is not valid UTF-8");
 }
 
-static enum kap_status replace_secrets(struct exporter *e, const struct position *at, json_t **ret,
+static enum kap_status replace_secrets(struct exporter *e, const struct cursor *at, json_t **ret,
                                        struct kap_error *err);
 
-static enum kap_status replace_member(struct exporter *e, const struct position *at, const char *key,
-                                      struct kap_error *err)
+static enum kap_status replace_in_field(struct exporter *e, const struct cursor *at, const char *key,
+                                        struct kap_error *err)
 {
-    const bool names_nothing = strcmp(key, "options") == 0 || strcmp(key, "vars") == 0 || strcmp(key, "value") == 0;
-    const bool inherits_mark = secrets_is_marked(at->mark) && strcmp(key, "type") != 0;
+    const bool is_generic_key = strcmp(key, "options") == 0 || strcmp(key, "vars") == 0 || strcmp(key, "value") == 0;
+    const bool inherits_mask = secrets_is_masked(at->masked) && strcmp(key, "type") != 0;
     KAP_AUTO_FREE char *name = kap_asprintf("%s_%s", at->name, key);
-    const struct position member = { json_object_get(at->value, key),
-                                     inherits_mark ? at->mark : json_object_get(at->mark, key),
-                                     json_object_get(at->written, key), key, names_nothing ? at->name : name };
+    const struct cursor child = { json_object_get(at->value, key),
+                                  inherits_mask ? at->masked : json_object_get(at->masked, key),
+                                  json_object_get(at->in_file, key), key, is_generic_key ? at->name : name };
     json_t *reference = NULL;
-    KAP_TRY(replace_secrets(e, &member, &reference, err));
+    KAP_TRY(replace_secrets(e, &child, &reference, err));
     if (reference)
         json_object_set_new(at->value, key, reference);
     return KAP_OK;
 }
 
-static enum kap_status replace_secrets(struct exporter *e, const struct position *at, json_t **ret,
-                                       struct kap_error *err)
+static enum kap_status replace_secrets(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
 {
     if (json_string_length(at->value))
         return replace_string(e, at, ret, err);
     for (void *it = json_object_iter(at->value); it; it = json_object_iter_next(at->value, it))
-        KAP_TRY(replace_member(e, at, json_object_iter_key(it), err));
+        KAP_TRY(replace_in_field(e, at, json_object_iter_key(it), err));
     /* In a list of another length, the same index may be another item. */
-    const json_t *written = json_array_size(at->written) == json_array_size(at->value) ? at->written : NULL;
+    const json_t *in_file = json_array_size(at->in_file) == json_array_size(at->value) ? at->in_file : NULL;
     for (size_t i = 0; i < json_array_size(at->value); i++) {
-        const struct position item = { json_array_get(at->value, i),
-                                       secrets_is_marked(at->mark) ? at->mark : json_array_get(at->mark, i),
-                                       json_array_get(written, i), at->key, at->name };
+        const struct cursor item = { json_array_get(at->value, i),
+                                     secrets_is_masked(at->masked) ? at->masked : json_array_get(at->masked, i),
+                                     json_array_get(in_file, i), at->key, at->name };
         json_t *reference = NULL;
         KAP_TRY(replace_secrets(e, &item, &reference, err));
         if (reference)
@@ -169,23 +167,23 @@ static enum kap_status convert_definition(struct exporter *e, struct definition 
         return kap_fail(err, KAP_EINVAL,
                         "it has a member " KAP_REFERENCE_FILE " or " KAP_REFERENCE_ENV
                         ", which a file would turn into a reference: remove it on the server");
-    if (!e->file && !has_place(e))
+    if (!e->file && !has_location(e))
         return KAP_OK;
-    KAP_AUTO_FREE char *name = kap_asprintf("%s %s", definition_names[d->kind].one, d->id);
-    const struct position top = { d->body, secrets_mark_values(d), e->file ? e->file->written : NULL, "", name };
-    json_object_clear(e->known);
+    KAP_AUTO_FREE char *name = kap_asprintf("%s %s", definition_names[d->kind].singular, d->id);
+    const struct cursor top = { d->body, secrets_mask_values(d), e->file ? e->file->unresolved_body : NULL, "", name };
+    json_object_clear(e->references);
     if (e->file)
-        visit_references(e, top.written, note_secret);
+        visit_references(e, top.in_file, remember_reference);
     if (!kap_json_get_str(d->body, "template-id").n &&
-        !kap_str_eq(kap_json_get_str(d->body, "script"), kap_json_get_str(top.mark, "script")))
+        !kap_str_eq(kap_json_get_str(d->body, "script"), kap_json_get_str(top.masked, "script")))
         fprintf(stderr,
                 "warning: the script of %s is written with a secret: move that to a topic handler, or to the vars of a "
                 "task\n",
                 name);
     enum kap_status st = KAP_OK;
     for (size_t i = 0; i < KAP_COUNT(parts) && st == KAP_OK; i++)
-        st = replace_member(e, &top, parts[i], err);
-    json_decref(top.mark);
+        st = replace_in_field(e, &top, parts[i], err);
+    json_decref(top.masked);
     return st == KAP_OK ? secrets_insert_placeholders(d, err) : st;
 }
 
@@ -199,7 +197,7 @@ static enum kap_status write_text(FILE *f, const char *path, const char *text, s
                                              : kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
 }
 
-static enum kap_status write_file(const char *folder, const char *name, const char *value, struct kap_error *err)
+static enum kap_status write_secret_file(const char *folder, const char *name, const char *value, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, name), *line = kap_asprintf("%s\n", value);
     return write_text(kap_create_private(path), path, line, err);
@@ -228,7 +226,7 @@ static enum kap_status prepare_folder(const char *folder, const char *dir, struc
                                       struct kap_error *err)
 {
     if (mkdir(folder, 0700) == 0)
-        KAP_TRY(write_file(folder, ".gitignore", "*", err));
+        KAP_TRY(write_secret_file(folder, ".gitignore", "*", err));
     KAP_AUTO_FREE char *real_dir = realpath(dir, NULL), *real_folder = realpath(folder, NULL);
     if (!real_dir || !real_folder)
         return kap_fail(err, KAP_EIO, "cannot make %s: %s", folder, strerror(errno));
@@ -252,33 +250,33 @@ static enum kap_status export_all(struct exporter *e, const struct definitions *
     const char *name;
     const json_t *secret;
     for (size_t i = 0; i < present->n; i++)
-        visit_references(e, present->v[i].written, reserve_name);
+        visit_references(e, present->v[i].unresolved_body, reserve_name);
     for (size_t i = 0; i < all->n; i++) {
         struct definition *d = &all->v[i];
         const struct definition *file = definitions_find(present, d->kind, d->id);
-        e->file = file && file->written ? file : NULL;
+        e->file = file && file->unresolved_body ? file : NULL;
         if (convert_definition(e, d, err) != KAP_OK)
-            return kap_wrap(err, "%s %s", definition_names[d->kind].one, d->id);
+            return kap_wrap(err, "%s %s", definition_names[d->kind].singular, d->id);
     }
     json_object_foreach(e->secrets, name, secret)
     {
-        if (json_is_string(secret) && e->places.folder)
-            KAP_TRY(write_file(e->places.folder, name, json_string_value(secret), err));
-        else if (json_is_string(secret) && e->places.env_file)
-            KAP_TRY(append_variable(e->places.env_file, name, json_string_value(secret), err));
+        if (json_is_string(secret) && e->locations.folder)
+            KAP_TRY(write_secret_file(e->locations.folder, name, json_string_value(secret), err));
+        else if (json_is_string(secret) && e->locations.env_file)
+            KAP_TRY(append_variable(e->locations.env_file, name, json_string_value(secret), err));
     }
     return KAP_OK;
 }
 
-enum kap_status secrets_export(const char *dir, struct secret_places places, const struct definitions *present,
+enum kap_status secrets_export(const char *dir, struct secret_locations locations, const struct definitions *present,
                                struct definitions *all, struct kap_error *err)
 {
-    struct exporter e = { .places = places, .secrets = json_object(), .known = json_object() };
-    enum kap_status st = places.folder ? prepare_folder(places.folder, dir, &e.prefix, err) : KAP_OK;
+    struct exporter e = { .locations = locations, .secrets = json_object(), .references = json_object() };
+    enum kap_status st = locations.folder ? prepare_folder(locations.folder, dir, &e.prefix, err) : KAP_OK;
     if (st == KAP_OK)
         st = export_all(&e, present, all, err);
     kap_buf_done(&e.prefix);
     json_decref(e.secrets);
-    json_decref(e.known);
+    json_decref(e.references);
     return st;
 }

@@ -13,7 +13,7 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
     for (size_t i = 0; i < all->n; i++)
         has_error[all->v[i].kind] |= all->v[i].error != NULL;
     for (int kind = 0; kind < DEFINITION_KINDS && is_complete; kind++)
-        if (all->has_folder[kind] && !all->ignored[kind] && !has_error[kind])
+        if (all->has_folder[kind] && !all->nested_file[kind] && !has_error[kind])
             json_array_append_new(complete, json_string(definition_names[kind].folder));
     json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder); /* They depend on no other definition. */
     json_object_set_new(proposal, "complete", complete);
@@ -22,11 +22,11 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
 
 json_t *findings_fetch(struct kap_client *c, const json_t *proposal)
 {
-    json_t *answer = NULL;
+    json_t *response = NULL;
     struct kap_error err;
-    const enum kap_status st = kap_client_json(c, "POST", "/definitions/check", proposal, &answer, &err);
-    json_t *findings = json_incref(json_object_get(answer, "findings"));
-    json_decref(answer);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/definitions/check", proposal, &response, &err);
+    json_t *findings = json_incref(json_object_get(response, "findings"));
+    json_decref(response);
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         fprintf(stderr, "warning: the server has not validated the definitions: %s\n", err.msg);
     return findings ? findings : kap_validate_proposal(&(struct kap_validation_site){ &kap_client_registry }, proposal);
@@ -36,7 +36,7 @@ struct definition *findings_find_subject(const struct definitions *all, const js
 {
     for (enum definition_kind kind = 0; kind < DEFINITION_KINDS; kind++) {
         const struct definition *d = definitions_find(all, kind, kap_json_get_cstr(finding, "id"));
-        if (d && kap_str_is(kap_json_get_str(finding, "kind"), definition_names[kind].one))
+        if (d && kap_str_is(kap_json_get_str(finding, "kind"), definition_names[kind].singular))
             return &all->v[d - all->v];
     }
     return NULL;

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "client/table.h"
 
-static int64_t time_of(const json_t *object, const char *key)
+static int64_t get_time(const json_t *object, const char *key)
 {
     int64_t ns;
     return kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(object, key)), &ns, NULL) == KAP_OK ? ns : 0;
@@ -25,7 +25,7 @@ static void add_count(struct kap_buf *out, json_int_t n, const char *what)
     kap_buf_addf(out, "%s%lld %s%s", out->n ? ", " : "", (long long)n, what, n == 1 ? "" : "s");
 }
 
-static void add_span(struct kap_buf *out, int64_t ns)
+static void add_duration(struct kap_buf *out, int64_t ns)
 {
     const int64_t s = KAP_MAX(ns, 0) / KAP_S;
     if (s < 90)
@@ -44,7 +44,7 @@ static void add_name(struct kap_buf *out, const json_t *incident)
 }
 
 /* "ann: new disk is on its way", "ben after 2 min", "nobody" */
-static void add_people(struct kap_buf *out, const json_t *incident)
+static void add_acknowledger(struct kap_buf *out, const json_t *incident)
 {
     const json_t *first = json_array_get(json_object_get(incident, "by"), 0);
     if (!first) {
@@ -57,10 +57,10 @@ static void add_people(struct kap_buf *out, const json_t *incident)
         return;
     }
     kap_buf_adds(out, " after ");
-    add_span(out, time_of(first, "since") - time_of(incident, "begun"));
+    add_duration(out, get_time(first, "since") - get_time(incident, "begun"));
 }
 
-static void add_messages(struct kap_buf *out, const json_t *incident)
+static void add_notification_counts(struct kap_buf *out, const json_t *incident)
 {
     KAP_AUTO_BUF struct kap_buf sent = { 0 };
     if (kap_json_get_int(incident, "pages"))
@@ -99,21 +99,21 @@ static void add_section(struct kap_buf *out, const char *title, const json_t *in
     json_array_foreach(incidents, i, incident)
     {
         KAP_AUTO_BUF struct kap_buf level = { 0 }, name = { 0 }, when = { 0 }, who = { 0 };
-        const int64_t ended_ns = time_of(incident, "ended");
+        const int64_t ended_ns = get_time(incident, "ended");
         kap_buf_addf(&level, "  %s ", kap_json_get_cstr(incident, "level"));
         add_name(&name, incident);
         kap_buf_addc(&name, ' ');
         kap_buf_adds(&when, ended_ns ? "" : "since ");
-        add_time(&when, time_of(incident, "begun"), now_ns);
+        add_time(&when, get_time(incident, "begun"), now_ns);
         if (ended_ns) {
             kap_buf_addc(&when, '-');
             add_time(&when, ended_ns, now_ns);
         }
         kap_buf_addc(&when, ' ');
-        add_people(&who, incident);
-        add_messages(&who, incident);
+        add_acknowledger(&who, incident);
+        add_notification_counts(&who, incident);
         const char *const cells[] = { level.p, name.p, when.p, who.p };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     KAP_AUTO_BUF struct kap_buf table = { 0 };
     kap_text_table_print(t, &table);
@@ -121,36 +121,36 @@ static void add_section(struct kap_buf *out, const char *title, const json_t *in
     add_trimmed(out, &table);
 }
 
-int kap_alerts_report(struct kap_client *c, const char *last)
+int kap_alerts_print_report(struct kap_client *c, const char *last)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *answer;
+    json_t *response;
     last = last ? last : "12h";
     kap_buf_adds(&path, "/alerts/report?last=");
     kap_client_escape(&path, last);
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
-        return kap_command_print_json(answer);
-    const int64_t now_ns = time_of(answer, "to");
-    const json_t *open = json_object_get(answer, "open"), *ended = json_object_get(answer, "ended");
+        return kap_command_print_json(response);
+    const int64_t now_ns = get_time(response, "to");
+    const json_t *open = json_object_get(response, "open"), *ended = json_object_get(response, "ended");
     add_section(&out, "Open", open, now_ns);
     add_section(&out, "Ended", ended, now_ns);
     if (json_array_size(open) + json_array_size(ended) == 0)
         kap_buf_addf(&out, "No alerts in the last %s.\n", last);
     kap_buf_addf(&out, "Failed notifications: %lld.  Silences that end in the next %s: %lld.\n",
-                 (long long)kap_json_get_int(answer, "failed"), last,
-                 (long long)kap_json_get_int(answer, "silences-ending"));
+                 (long long)kap_json_get_int(response, "failed"), last,
+                 (long long)kap_json_get_int(response, "silences-ending"));
     const json_t *missing;
     size_t i;
-    json_array_foreach(json_object_get(answer, "missing"), i, missing) kap_buf_addf(
+    json_array_foreach(json_object_get(response, "missing"), i, missing) kap_buf_addf(
         &out, "Without the notifications of member %s, which does not answer.\n", kap_json_get_cstr(missing, "member"));
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
-int kap_alerts_incidents(struct kap_client *c, const char *last)
+int kap_alerts_list_incidents(struct kap_client *c, const char *last)
 {
     static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },    { "Level", 0, false, false }, { "Since", 0, false, false },
@@ -158,17 +158,17 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
     };
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *answer;
+    json_t *response;
     const json_t *incident;
     size_t i;
     kap_buf_adds(&path, "/alerts/incidents?limit=1000&last=");
     kap_client_escape(&path, last ? last : "");
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
-        return kap_command_print_json(answer);
+        return kap_command_print_json(response);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(json_object_get(answer, "incidents"), i, incident)
+    json_array_foreach(json_object_get(response, "incidents"), i, incident)
     {
         KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)kap_json_get_int(incident, "open"),
                                                 (long long)kap_json_get_int(incident, "alerts"));
@@ -178,13 +178,13 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
                                       kap_json_get_cstr(incident, "state"),
                                       open,
                                       kap_json_get_cstr(incident, "name") };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    const json_int_t total = kap_json_get_int(answer, "total");
+    const json_int_t total = kap_json_get_int(response, "total");
     if (total > (json_int_t)i)
         kap_buf_addf(&out, "and %lld more\n", (long long)(total - (json_int_t)i));
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }

@@ -4,7 +4,7 @@
 
 #include "commands.h"
 
-int kap_alerts_report(struct kap_client *c, const char *last);
-int kap_alerts_incidents(struct kap_client *c, const char *last);
+int kap_alerts_print_report(struct kap_client *c, const char *last);
+int kap_alerts_list_incidents(struct kap_client *c, const char *last);
 
 #endif

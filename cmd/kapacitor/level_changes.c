@@ -12,16 +12,16 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { PAGE = 1000 };
+enum { PAGE_LIMIT = 1000 };
 
 /* "main:TASK:alert2", the topic of an alert node. */
-static char *task_of_topic(const char *topic)
+static char *get_task_from_topic(const char *topic)
 {
     const char *first = strchr(topic, ':'), *last = strrchr(topic, ':');
     return first && last > first ? kap_strndup(first + 1, (size_t)(last - first - 1)) : kap_strdup("");
 }
 
-static bool add(struct changes *all, const json_t *o)
+static bool add_change(struct changes *all, const json_t *o)
 {
     struct change c = { 0 };
     if (!kap_level_parse(kap_str(kap_json_get_cstr(o, "level")), &c.level) ||
@@ -31,7 +31,7 @@ static bool add(struct changes *all, const json_t *o)
     c.has_previous = kap_level_parse(kap_str(kap_json_get_cstr(o, "previousLevel")), &c.previous);
     c.topic = kap_strdup(kap_json_get_cstr(o, "topic"));
     c.id = kap_strdup(kap_json_get_cstr(o, "id"));
-    c.task = *kap_json_get_cstr(o, "task") ? kap_strdup(kap_json_get_cstr(o, "task")) : task_of_topic(c.topic);
+    c.task = *kap_json_get_cstr(o, "task") ? kap_strdup(kap_json_get_cstr(o, "task")) : get_task_from_topic(c.topic);
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n++] = c;
     return true;
@@ -53,16 +53,16 @@ void changes_done(struct changes *c)
     *c = (struct changes){ 0 };
 }
 
-static int by_time(const void *a, const void *b)
+static int compare_times(const void *a, const void *b)
 {
     const struct change *x = a, *y = b;
     return (x->time_ns > y->time_ns) - (x->time_ns < y->time_ns);
 }
 
-static void sort(struct changes *c)
+static void sort_changes(struct changes *c)
 {
     if (c->n)
-        qsort(c->v, c->n, sizeof *c->v, by_time);
+        qsort(c->v, c->n, sizeof *c->v, compare_times);
 }
 
 /* --- a server with a history --- */
@@ -71,18 +71,18 @@ static enum kap_status fetch_page(struct kap_client *c, int64_t from_ns, int64_t
                                   size_t *total, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *answer = NULL, *change;
+    json_t *response = NULL, *change;
     size_t i;
     kap_buf_adds(&path, "/alerts/history?from=");
     kap_time_rfc3339nano(&path, from_ns);
     kap_buf_adds(&path, "&to=");
     kap_time_rfc3339nano(&path, to_ns);
-    kap_buf_addf(&path, "&limit=%d&offset=%zu", PAGE, all->n);
-    KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &answer, err));
-    json_array_foreach(json_object_get(answer, "changes"), i, change)(void) add(all, change);
-    *total = (size_t)json_integer_value(json_object_get(answer, "total"));
-    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(answer, "known-since")), &all->since_ns, NULL);
-    json_decref(answer);
+    kap_buf_addf(&path, "&limit=%d&offset=%zu", PAGE_LIMIT, all->n);
+    KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &response, err));
+    json_array_foreach(json_object_get(response, "changes"), i, change)(void) add_change(all, change);
+    *total = (size_t)json_integer_value(json_object_get(response, "total"));
+    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(response, "known-since")), &all->since_ns, NULL);
+    json_decref(response);
     return KAP_OK;
 }
 
@@ -100,7 +100,7 @@ enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_
         changes_done(&all);
         return st;
     }
-    sort(&all);
+    sort_changes(&all);
     *ret = all;
     return KAP_OK;
 }
@@ -108,7 +108,7 @@ enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_
 /* --- a file --- */
 
 /* {"collected": {"since": .., "every": .., "definitions": {..}}} */
-static void read_head(struct changes *all, const json_t *head)
+static void read_header(struct changes *all, const json_t *head)
 {
     if (all->since_ns == 0)
         (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(head, "since")), &all->since_ns, NULL);
@@ -128,8 +128,8 @@ static void drop_repeated(struct changes *all)
         KAP_AUTO_BUF struct kap_buf key = { 0 };
         kap_buf_addf(&key, "%s%c%s", all->v[i].topic, 0, all->v[i].id);
         const char *before = kap_map_get(levels, kap_buf_str(&key)), *now = kap_level_name(all->v[i].level);
-        const bool knows_best = !*all->v[i].topic && all->v[i].has_previous;
-        if (before && !knows_best ? before == now : all->v[i].level == all->v[i].previous) {
+        const bool trusts_previous = !*all->v[i].topic && all->v[i].has_previous;
+        if (before && !trusts_previous ? before == now : all->v[i].level == all->v[i].previous) {
             free_change(&all->v[i]);
             continue;
         }
@@ -156,8 +156,8 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
         json_t *o = json_loadb(line, (size_t)n, JSON_ALLOW_NUL, NULL);
         const json_t *head = json_object_get(o, "collected");
         if (head)
-            read_head(&all, head);
-        else if (!add(&all, o) && !feof(f)) /* the last line may be incomplete */
+            read_header(&all, head);
+        else if (!add_change(&all, o) && !feof(f)) /* the last line may be incomplete */
             st = kap_fail(err, KAP_EINVAL, "%s line %zu is no alert: it must be JSON with id, level and time", path,
                           number);
         json_decref(o);
@@ -168,7 +168,7 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
         changes_done(&all);
         return st;
     }
-    sort(&all);
+    sort_changes(&all);
     if (all.since_ns == 0 && all.n)
         all.since_ns = all.v[0].time_ns;
     drop_repeated(&all);
@@ -178,16 +178,16 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
 
 /* --- a server without a history: what changes between two looks is appended to a file --- */
 
-struct collecting {
+struct collector {
     struct kap_client *client;
     FILE *file;
     const char *path;
-    json_t *levels; /* {TOPIC: {ID: LEVEL}} */
-    json_t *counts; /* {TOPIC: events that it has had}: others need not be read */
-    bool is_first;  /* the present levels are no changes */
+    json_t *levels;     /* {TOPIC: {ID: LEVEL}} */
+    json_t *counts;     /* {TOPIC: events that it has had}: others need not be read */
+    bool is_first_poll; /* the present levels are no changes */
 };
 
-static enum kap_status write_line(const struct collecting *c, const json_t *o, struct kap_error *err)
+static enum kap_status write_line(const struct collector *c, const json_t *o, struct kap_error *err)
 {
     const bool ok = json_dumpf(o, c->file, JSON_COMPACT) == 0 && fputc('\n', c->file) != EOF && fflush(c->file) == 0;
     return ok ? KAP_OK : kap_fail(err, KAP_ESTATE, "cannot write %s: %s", c->path, strerror(errno));
@@ -206,65 +206,65 @@ static void set_time(json_t *line, const json_t *state, bool begins)
     json_object_set_new(line, "time", json_string(out.p));
 }
 
-static enum kap_status take_event(const struct collecting *c, const char *topic, json_t *known, const json_t *event,
-                                  struct kap_error *err)
+static enum kap_status record_event(const struct collector *c, const char *topic, json_t *levels, const json_t *event,
+                                    struct kap_error *err)
 {
     const json_t *state = json_object_get(event, "state");
     const char *id = kap_json_get_cstr(event, "id"), *level = kap_json_get_cstr(state, "level");
-    const char *before = *kap_json_get_cstr(known, id) ? kap_json_get_cstr(known, id) : "OK";
+    const char *before = *kap_json_get_cstr(levels, id) ? kap_json_get_cstr(levels, id) : "OK";
     if (strcmp(before, level) == 0)
         return KAP_OK;
     json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:s}", "topic", topic, "id", id, "level", level, "previousLevel",
                              before, "message", kap_json_get_cstr(state, "message"));
     set_time(line, state, strcmp(before, "OK") == 0);
-    const enum kap_status st = c->is_first ? KAP_OK : write_line(c, line, err);
-    json_object_set_new(known, id, json_string(level)); /* frees `before` */
+    const enum kap_status st = c->is_first_poll ? KAP_OK : write_line(c, line, err);
+    json_object_set_new(levels, id, json_string(level)); /* frees `before` */
     json_decref(line);
     return st;
 }
 
-static enum kap_status look_at(const struct collecting *c, const char *topic, struct kap_error *err)
+static enum kap_status poll_topic(const struct collector *c, const char *topic, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *answer = NULL, *event, *known = json_object_get(c->levels, topic);
+    json_t *response = NULL, *event, *levels = json_object_get(c->levels, topic);
     size_t i;
     kap_buf_adds(&path, "/alerts/topics/");
     kap_client_escape(&path, topic);
     kap_buf_adds(&path, "/events?min-level=OK");
-    enum kap_status st = kap_client_json(c->client, "GET", path.p, NULL, &answer, err);
-    if (!known)
-        json_object_set_new(c->levels, topic, known = json_object());
-    json_array_foreach(json_object_get(answer, "events"), i, event)
+    enum kap_status st = kap_client_call_json(c->client, "GET", path.p, NULL, &response, err);
+    if (!levels)
+        json_object_set_new(c->levels, topic, levels = json_object());
+    json_array_foreach(json_object_get(response, "events"), i, event)
     {
         if (st == KAP_OK)
-            st = take_event(c, topic, known, event, err);
+            st = record_event(c, topic, levels, event, err);
     }
-    json_decref(answer);
+    json_decref(response);
     return st == KAP_ENOTFOUND ? KAP_OK : st; /* the topic is gone */
 }
 
-static enum kap_status look(struct collecting *c, struct kap_error *err)
+static enum kap_status poll_topics(struct collector *c, struct kap_error *err)
 {
-    json_t *answer = NULL, *topic;
+    json_t *response = NULL, *topic;
     size_t i;
-    KAP_TRY(kap_client_json(c->client, "GET", "/alerts/topics", NULL, &answer, err));
+    KAP_TRY(kap_client_call_json(c->client, "GET", "/alerts/topics", NULL, &response, err));
     enum kap_status st = KAP_OK;
-    json_array_foreach(json_object_get(answer, "topics"), i, topic)
+    json_array_foreach(json_object_get(response, "topics"), i, topic)
     {
         const char *id = kap_json_get_cstr(topic, "id");
         json_t *count = json_object_get(topic, "collected");
         if (st != KAP_OK || (count && json_equal(count, json_object_get(c->counts, id))))
             continue;
-        st = look_at(c, id, err);
+        st = poll_topic(c, id, err);
         if (st == KAP_OK && count)
             json_object_set(c->counts, id, count);
     }
-    json_decref(answer);
-    c->is_first = c->is_first && st != KAP_OK;
+    json_decref(response);
+    c->is_first_poll = c->is_first_poll && st != KAP_OK;
     return st;
 }
 
-static enum kap_status write_head(const struct collecting *c, int64_t every_ns, struct kap_error *err)
+static enum kap_status write_header(const struct collector *c, int64_t every_ns, struct kap_error *err)
 {
     struct definitions all;
     KAP_AUTO_BUF struct kap_buf since = { 0 }, every = { 0 };
@@ -280,35 +280,35 @@ static enum kap_status write_head(const struct collecting *c, int64_t every_ns, 
 }
 
 /* A file that is continued says which levels are known. */
-static void recall(struct collecting *c)
+static void restore_levels(struct collector *c)
 {
     struct changes before;
     if (changes_read(c->path, &before, NULL) != KAP_OK)
         return;
-    c->is_first = before.since_ns == 0;
+    c->is_first_poll = before.since_ns == 0;
     for (size_t i = 0; i < before.n; i++) {
-        json_t *known = json_object_get(c->levels, before.v[i].topic);
-        if (!known)
-            json_object_set_new(c->levels, before.v[i].topic, known = json_object());
-        json_object_set_new(known, before.v[i].id, json_string(kap_level_name(before.v[i].level)));
+        json_t *levels = json_object_get(c->levels, before.v[i].topic);
+        if (!levels)
+            json_object_set_new(c->levels, before.v[i].topic, levels = json_object());
+        json_object_set_new(levels, before.v[i].id, json_string(kap_level_name(before.v[i].level)));
     }
     changes_done(&before);
 }
 
-static enum kap_status run(struct collecting *c, int64_t every_ns, int64_t for_ns, struct kap_error *err)
+static enum kap_status run_polling(struct collector *c, int64_t every_ns, int64_t for_ns, struct kap_error *err)
 {
     const struct timespec pause = { every_ns / KAP_S, every_ns % KAP_S };
     const int64_t end_ns = for_ns ? kap_clock_mono(&kap_clock_system) + for_ns : INT64_MAX;
-    bool was_away = false;
-    KAP_TRY(write_head(c, every_ns, err));
+    bool last_poll_failed = false;
+    KAP_TRY(write_header(c, every_ns, err));
     for (;;) {
         struct kap_error why;
-        const enum kap_status st = look(c, &why);
+        const enum kap_status st = poll_topics(c, &why);
         if (st == KAP_ESTATE)
             return kap_fail(err, st, "%s", why.msg);
-        if (st != KAP_OK && !was_away)
+        if (st != KAP_OK && !last_poll_failed)
             fprintf(stderr, "%s; trying again\n", why.msg);
-        was_away = st != KAP_OK;
+        last_poll_failed = st != KAP_OK;
         if (kap_clock_mono(&kap_clock_system) + every_ns > end_ns)
             return KAP_OK;
         (void)nanosleep(&pause, NULL);
@@ -318,13 +318,13 @@ static enum kap_status run(struct collecting *c, int64_t every_ns, int64_t for_n
 enum kap_status changes_collect(struct kap_client *client, const char *path, int64_t every_ns, int64_t for_ns,
                                 struct kap_error *err)
 {
-    struct collecting c = {
-        .client = client, .path = path, .levels = json_object(), .counts = json_object(), .is_first = true
+    struct collector c = {
+        .client = client, .path = path, .levels = json_object(), .counts = json_object(), .is_first_poll = true
     };
-    recall(&c);
+    restore_levels(&c);
     const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* scripts may contain secrets */
     c.file = fd < 0 ? NULL : fdopen(fd, "a");
-    const enum kap_status st = c.file ? run(&c, every_ns, for_ns, err)
+    const enum kap_status st = c.file ? run_polling(&c, every_ns, for_ns, err)
                                       : kap_fail(err, KAP_EIO, "cannot open %s: %s", path, strerror(errno));
     if (c.file)
         fclose(c.file);

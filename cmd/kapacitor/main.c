@@ -26,15 +26,15 @@ static const char exit_codes[] =
     "  6  The server cannot be reached, or does not respond in time.\n";
 
 const struct kap_command *const kap_command_groups[] = {
-    kap_define_commands,     kap_change_commands,  kap_check_commands,   kap_test_commands,    kap_backtest_commands,
+    kap_define_commands,     kap_task_commands,    kap_check_commands,   kap_test_commands,    kap_backtest_commands,
     kap_apply_commands,      kap_export_commands,  kap_convert_commands, kap_show_commands,    kap_version_commands,
-    kap_top_commands,        kap_insight_commands, kap_server_commands,  kap_silence_commands, kap_alert_commands,
+    kap_top_commands,        kap_explain_commands, kap_server_commands,  kap_silence_commands, kap_delivery_commands,
     kap_open_alert_commands, kap_replay_commands,  kap_service_commands, kap_user_commands,    kap_token_commands,
     kap_completion_commands, kap_compare_commands, kap_audit_commands,   kap_oncall_commands,  NULL,
 };
 bool kap_command_json;
 
-static const struct kap_command *find(const char *name)
+static const struct kap_command *find_command(const char *name)
 {
     for (size_t g = 0; kap_command_groups[g]; g++) {
         for (const struct kap_command *c = kap_command_groups[g]; c->name; c++) {
@@ -59,7 +59,7 @@ static void print_usage(FILE *to)
     fputs(b.p, to);
 }
 
-static int unknown(const char *name)
+static int report_unknown_command(const char *name)
 {
     const char *names[64];
     size_t n = 0;
@@ -76,15 +76,15 @@ static int unknown(const char *name)
     return KAP_EXIT_USAGE;
 }
 
-static int help(char **args, size_t n)
+static int run_help(char **args, size_t n)
 {
     if (n == 0 || kap_flags_is_help(args[0])) {
         print_usage(stdout);
         return 0;
     }
-    const struct kap_command *c = find(args[0]);
+    const struct kap_command *c = find_command(args[0]);
     if (c == NULL)
-        return unknown(args[0]);
+        return report_unknown_command(args[0]);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_command_help(c, &b);
     return kap_command_print(&b);
@@ -99,7 +99,7 @@ void kap_command_help(const struct kap_command *self, struct kap_buf *out)
     }
 }
 
-int kap_command_misused(const struct kap_command *self, const char *what)
+int kap_command_usage_error(const struct kap_command *self, const char *what)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_command_help(self, &b);
@@ -107,7 +107,7 @@ int kap_command_misused(const struct kap_command *self, const char *what)
     return KAP_EXIT_ARGUMENTS;
 }
 
-int kap_command_incomplete(const struct kap_command *self, const char *what)
+int kap_command_missing_argument(const struct kap_command *self, const char *what)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_command_help(self, &b);
@@ -149,7 +149,7 @@ int main(int argc, char **argv)
     struct kap_error err;
     kap_open_standard_streams();
     if (argc == 2 && kap_flags_is_help(argv[1]))
-        return help(NULL, 0);
+        return run_help(NULL, 0);
     if (argc == 2 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-version") == 0))
         argv[1] += strspn(argv[1], "-");
     if (kap_flags_parse(flags, argv + 1, (size_t)argc - 1, &used, &err) != KAP_OK) {
@@ -165,18 +165,18 @@ int main(int argc, char **argv)
         return KAP_EXIT_USAGE;
     }
     if (strcmp(args[0], "help") == 0)
-        return help(args + 1, n - 1);
-    const struct kap_command *command = find(args[0]);
+        return run_help(args + 1, n - 1);
+    const struct kap_command *command = find_command(args[0]);
     if (command == NULL)
-        return unknown(args[0]);
+        return report_unknown_command(args[0]);
     if (n > 1 && kap_flags_is_help(args[n - 1]))
-        return help(args, 1);
+        return run_help(args, 1);
     size_t rest = n - 1;
     if (kap_flags_take_shared(flags, command->flags, args + 1, &rest, &err) != KAP_OK)
-        return kap_command_misused(command, err.msg);
+        return kap_command_usage_error(command, err.msg);
     struct kap_client *c;
     if (kap_program_connect(url, skip_verify, &c, &err) != KAP_OK) {
-        kap_program_failed(&err);
+        kap_program_report_error(&err);
         return KAP_EXIT_CLIENT;
     }
     const int code = command->run(c, command, args + 1, rest);

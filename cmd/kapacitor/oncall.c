@@ -56,7 +56,7 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
     }
 }
 
-static int list(struct kap_client *c)
+static int list_schedules(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
         { "Schedule", 0, false, false }, { "On call", 0, false, false },  { "Until", 0, false, false },
@@ -64,15 +64,15 @@ static int list(struct kap_client *c)
     };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *answer;
+    json_t *response;
     const json_t *s;
     size_t i;
-    if (kap_client_json(c, "GET", "/oncall", NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", "/oncall", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
-        return kap_command_print_json(answer);
+        return kap_command_print_json(response);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(json_object_get(answer, "schedules"), i, s)
+    json_array_foreach(json_object_get(response, "schedules"), i, s)
     {
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
         KAP_AUTO_FREE char *problems = kap_asprintf("%zu", json_array_size(json_object_get(s, "problems")));
@@ -80,12 +80,12 @@ static int list(struct kap_client *c)
         add_time(kap_json_get_cstr(s, "until"), &until);
         add_names(json_object_get(s, "next"), &next);
         const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_array_foreach(json_object_get(answer, "schedules"), i, s) add_overrides(s, &out);
-    json_decref(answer);
+    json_array_foreach(json_object_get(response, "schedules"), i, s) add_overrides(s, &out);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
@@ -101,25 +101,25 @@ static void add_problems(const json_t *list, const char *prefix, json_t *out)
 }
 
 /* It fails if there is a problem, for CI. */
-static int check(struct kap_client *c)
+static int check_schedules(struct kap_client *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *answer;
-    if (kap_client_json(c, "GET", "/oncall", NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    const json_t *schedules = json_object_get(answer, "schedules");
+    json_t *response;
+    if (kap_client_call_json(c, "GET", "/oncall", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    const json_t *schedules = json_object_get(response, "schedules");
     json_t *problems = json_array();
     add_problems(schedules, "", problems);
-    add_problems(json_object_get(answer, "people"), "person ", problems);
-    json_array_extend(problems, json_object_get(answer, "problems"));
+    add_problems(json_object_get(response, "people"), "person ", problems);
+    json_array_extend(problems, json_object_get(response, "problems"));
     for (size_t i = 0; i < json_array_size(problems); i++)
         kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(problems, i)));
     const bool has_problems = out.n > 0;
     if (!has_problems)
         kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",
                      json_array_size(schedules));
-    json_decref(answer);
+    json_decref(response);
     (void)(kap_command_json ? kap_command_print_json(json_pack("{s:O}", "problems", problems))
                             : kap_command_print(&out));
     json_decref(problems);
@@ -130,30 +130,30 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *answer, *body;
+    json_t *response, *body;
     if (!to)
-        return kap_command_misused(self, "Must say with -to when the override ends");
+        return kap_command_usage_error(self, "Must say with -to when the override ends");
     body = json_pack("{s:s, s:s, s:s}", "schedule", schedule, "person", person, "to", to);
     if (from)
         json_object_set_new(body, "from", json_string(from));
-    const enum kap_status st = kap_client_json(c, "POST", "/oncall/overrides", body, &answer, &err);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/oncall/overrides", body, &response, &err);
     json_decref(body);
     if (st != KAP_OK)
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     if (kap_command_json)
-        return kap_command_print_json(answer);
-    KAP_AUTO_FREE char *path = kap_asprintf("/oncall/overrides/%s", kap_json_get_cstr(answer, "id"));
+        return kap_command_print_json(response);
+    KAP_AUTO_FREE char *path = kap_asprintf("/oncall/overrides/%s", kap_json_get_cstr(response, "id"));
     json_t *stored = NULL;
     kap_buf_addf(&out, "%s is on call for %s", person, schedule);
-    if (kap_client_json(c, "GET", path, NULL, &stored, &err) == KAP_OK)
+    if (kap_client_call_json(c, "GET", path, NULL, &stored, &err) == KAP_OK)
         add_range(stored, &out);
-    kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(answer, "id"));
+    kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(response, "id"));
     json_decref(stored);
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
-static int remove_one(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
+static int remove_definition(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
 {
     static const char *const kinds[][2] = { { "person", "people" },
                                             { "schedule", "schedules" },
@@ -165,50 +165,50 @@ static int remove_one(struct kap_client *c, const struct kap_command *self, cons
             continue;
         kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
         kap_client_escape(&path, id);
-        return kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK ? 0 : kap_program_failed(&err);
+        return kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK ? 0 : kap_program_report_error(&err);
     }
-    return kap_command_misused(self, "Must specify 'person', 'schedule' or 'override'");
+    return kap_command_usage_error(self, "Must specify 'person', 'schedule' or 'override'");
 }
 
-static int test(struct kap_client *c, const char *person)
+static int test_contacts(struct kap_client *c, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *answer;
+    json_t *response;
     const json_t *contact;
     size_t i, failed = 0;
     kap_buf_adds(&path, "/oncall/test/");
     kap_client_escape(&path, person);
-    if (kap_client_json(c, "POST", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    json_array_foreach(json_object_get(answer, "contacts"), i, contact)
+    if (kap_client_call_json(c, "POST", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    json_array_foreach(json_object_get(response, "contacts"), i, contact)
     {
         const bool sent = json_is_true(json_object_get(contact, "success"));
         failed += !sent;
         kap_buf_addf(&out, "%s: %s\n", kap_json_get_cstr(contact, "contact"),
                      sent ? "sent" : kap_json_get_cstr(contact, "message"));
     }
-    (void)(kap_command_json ? kap_command_print_json(json_incref(answer)) : kap_command_print(&out));
-    json_decref(answer);
+    (void)(kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out));
+    json_decref(response);
     return failed ? KAP_EXIT_FAILED : 0;
 }
 
-static int oncall(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_oncall(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
-        return list(c);
+        return list_schedules(c);
     if (n == 1 && strcmp(args[0], "check") == 0)
-        return check(c);
+        return check_schedules(c);
     if (n == 2 && strcmp(args[0], "test") == 0)
-        return test(c, args[1]);
+        return test_contacts(c, args[1]);
     if (n == 3 && strcmp(args[0], "override") == 0)
         return put_override(c, self, args[1], args[2]);
     if (n == 3 && strcmp(args[0], "remove") == 0)
-        return remove_one(c, self, args[1], args[2]);
-    return kap_command_misused(self, "Must specify 'list', 'check', 'test', 'override' or 'remove'");
+        return remove_definition(c, self, args[1], args[2]);
+    return kap_command_usage_error(self, "Must specify 'list', 'check', 'test', 'override' or 'remove'");
 }
 
 const struct kap_command kap_oncall_commands[] = {
@@ -216,6 +216,6 @@ const struct kap_command kap_oncall_commands[] = {
       "list\n       kapacitor oncall check\n       kapacitor oncall test PERSON\n       kapacitor oncall override "
       "[-from "
       "TIME] -to TIME SCHEDULE PERSON\n       kapacitor oncall remove person|schedule|override ID",
-      flags, oncall, "list check test override remove" },
+      flags, run_oncall, "list check test override remove" },
     { 0 },
 };

@@ -6,11 +6,11 @@
 #include "client/table.h"
 #include "incidents.h"
 
-static const char *by, *to, *lasts, *note, *state, *at, *last;
+static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. ack needs it without authentication." },
     { KAP_FLAG_STRING, "to", &to, "With ack: hands the alerts over to this person, who is notified." },
-    { KAP_FLAG_STRING, "for", &lasts, "With ack: the escalation begins again after this time. Default: never." },
+    { KAP_FLAG_STRING, "for", &ack_duration, "With ack: the escalation begins again after this time. Default: never." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "With list: unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
@@ -23,11 +23,11 @@ static const struct kap_flag flags[] = {
 };
 
 /* All pages of the list, in one array. *ret_total: how many alerts there are. */
-static enum kap_status fetch(struct kap_client *c, const char *filter, json_t **ret, size_t *ret_total,
-                             struct kap_error *err)
+static enum kap_status fetch_alerts(struct kap_client *c, const char *filter, json_t **ret, size_t *ret_total,
+                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *all = json_array(), *answer;
+    json_t *all = json_array(), *response;
     size_t total = 0, before;
     do {
         before = json_array_size(all);
@@ -38,21 +38,21 @@ static enum kap_status fetch(struct kap_client *c, const char *filter, json_t **
             kap_buf_adds(&path, "&state=");
             kap_client_escape(&path, state);
         }
-        const enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &answer, err);
+        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
         if (st != KAP_OK) {
             json_decref(all);
             return st;
         }
-        json_array_extend(all, json_object_get(answer, "events"));
-        total = (size_t)json_integer_value(json_object_get(answer, "total"));
-        json_decref(answer);
+        json_array_extend(all, json_object_get(response, "events"));
+        total = (size_t)json_integer_value(json_object_get(response, "total"));
+        json_decref(response);
     } while (json_array_size(all) < total && json_array_size(all) > before);
     *ret = all;
     *ret_total = total;
     return KAP_OK;
 }
 
-static int list(struct kap_client *c, char **words, size_t n)
+static int list_alerts(struct kap_client *c, char **words, size_t n)
 {
     static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
@@ -64,8 +64,8 @@ static int list(struct kap_client *c, char **words, size_t n)
     size_t i, total;
     for (i = 0; i < n; i++)
         kap_buf_addf(&filter, "%s%s", i ? " " : "", words[i]);
-    if (fetch(c, filter.n ? filter.p : "", &all, &total, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (fetch_alerts(c, filter.n ? filter.p : "", &all, &total, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(all);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
@@ -78,7 +78,7 @@ static int list(struct kap_client *c, char **words, size_t n)
                                       kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
                                       kap_json_get_cstr(who, "name"),
                                       kap_json_get_cstr(alert, "message") };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
@@ -90,7 +90,7 @@ static int list(struct kap_client *c, char **words, size_t n)
 }
 
 /* TOPIC/ID each: a topic has no slash in its name. */
-static int change(struct kap_client *c, const struct kap_command *self, const char *path, char **names, size_t n)
+static int change_alerts(struct kap_client *c, const struct kap_command *self, const char *path, char **names, size_t n)
 {
     struct kap_error err;
     json_t *body = json_object(), *alerts = json_array();
@@ -99,7 +99,7 @@ static int change(struct kap_client *c, const struct kap_command *self, const ch
         if (!slash) {
             json_decref(body);
             json_decref(alerts);
-            return kap_command_misused(self, "Alerts are named by TOPIC/ID");
+            return kap_command_usage_error(self, "Alerts are named by TOPIC/ID");
         }
         json_t *name = json_object();
         json_object_set_new(name, "topic", json_stringn(names[i], (size_t)(slash - names[i])));
@@ -111,28 +111,29 @@ static int change(struct kap_client *c, const struct kap_command *self, const ch
         json_object_set_new(body, "by", json_string(by));
     if (to)
         json_object_set_new(body, "to", json_string(to));
-    if (lasts)
-        json_object_set_new(body, "for", json_string(lasts));
+    if (ack_duration)
+        json_object_set_new(body, "for", json_string(ack_duration));
     if (note)
         json_object_set_new(body, "note", json_string(note));
-    const enum kap_status st = kap_client_json(c, "POST", path, body, NULL, &err);
+    const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
     json_decref(body);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 /* Appends the endpoint's last response, which the dead letter or the pending delivery has. */
-static void add_response(struct kap_client *c, const json_t *receiver, const json_t *event, struct kap_buf *out)
+static void add_endpoint_response(struct kap_client *c, const json_t *receiver, const json_t *event,
+                                  struct kap_buf *out)
 {
     const struct kap_str result = kap_json_get_str(receiver, "result");
     const char *name = kap_str_is(result, "refused") ? "dead-letters" : "deliveries", *response = "";
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *answer = NULL, *one;
+    json_t *list = NULL, *one;
     size_t i;
     kap_buf_addf(&path, "/alerts/%s", name);
     if ((!kap_str_is(result, "refused") && !kap_str_is(result, "retrying")) ||
-        kap_client_json(c, "GET", path.p, NULL, &answer, NULL) != KAP_OK)
+        kap_client_call_json(c, "GET", path.p, NULL, &list, NULL) != KAP_OK)
         return;
-    json_array_foreach(json_object_get(answer, name), i, one)
+    json_array_foreach(json_object_get(list, name), i, one)
     {
         if (json_equal(json_object_get(one, "event"), event) && kap_json_get_str(one, "error").n &&
             json_equal(json_object_get(one, "topic"), json_object_get(receiver, "topic")) &&
@@ -140,11 +141,11 @@ static void add_response(struct kap_client *c, const json_t *receiver, const jso
             response = kap_json_get_cstr(one, "error");
     }
     kap_buf_addf(out, "%s%s", *response ? ": " : "", response);
-    json_decref(answer);
+    json_decref(list);
 }
 
 /* For each handler when it was sent the present state, or the one at a time of the past, or why not. */
-static int why(struct kap_client *c, const struct kap_command *self, const char *name)
+static int explain_notifications(struct kap_client *c, const struct kap_command *self, const char *name)
 {
     static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false },  { "Handler", 0, false, false },     { "Kind", 0, false, false },
@@ -152,11 +153,11 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
     };
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *answer, *receiver;
+    json_t *response, *receiver;
     size_t i;
     const char *slash = strchr(name, '/');
     if (!slash)
-        return kap_command_misused(self, "Alerts are named by TOPIC/ID");
+        return kap_command_usage_error(self, "Alerts are named by TOPIC/ID");
     KAP_AUTO_FREE char *topic = kap_strndup(name, (size_t)(slash - name));
     kap_buf_adds(&path, "/alerts/why/");
     kap_client_escape(&path, topic);
@@ -164,37 +165,37 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
     kap_client_escape(&path, slash + 1);
     if (at) {
         int64_t at_ns;
-        if (kap_program_time("at", at, kap_clock_wall(&kap_clock_system), &at_ns, &err) != KAP_OK)
-            return kap_program_failed(&err);
+        if (kap_program_parse_time("at", at, kap_clock_wall(&kap_clock_system), &at_ns, &err) != KAP_OK)
+            return kap_program_report_error(&err);
         kap_buf_adds(&path, "?at=");
         kap_time_rfc3339nano(&path, at_ns);
     }
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
-        return kap_command_print_json(answer);
+        return kap_command_print_json(response);
     KAP_AUTO_BUF struct kap_buf when = { 0 };
-    const char *held_by = kap_json_get_cstr(answer, "held-by");
-    kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(answer, "level"),
-                 kap_command_shorten_time(kap_json_get_cstr(answer, "level-since"), &when),
-                 *held_by ? ", held back by " : "", held_by);
+    const char *muted_by = kap_json_get_cstr(response, "held-by");
+    kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(response, "level"),
+                 kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when),
+                 *muted_by ? ", held back by " : "", muted_by);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(json_object_get(answer, "receivers"), i, receiver)
+    json_array_foreach(json_object_get(response, "receivers"), i, receiver)
     {
         const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
-        add_response(c, receiver, json_object_get(answer, "id"), &when);
+        add_endpoint_response(c, receiver, json_object_get(response, "id"), &when);
         const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
                                       kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
                                       has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
-static void print_route(const json_t *answer, const char *topic, struct kap_buf *out)
+static void format_route(const json_t *response, const char *topic, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { .title = "Topic" },
                                                       { .title = "Handler" },
@@ -202,7 +203,7 @@ static void print_route(const json_t *answer, const char *topic, struct kap_buf 
                                                       { .title = "Notified" },
                                                       { .title = "Detail" } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    const json_t *receivers = json_object_get(answer, "receivers"), *r;
+    const json_t *receivers = json_object_get(response, "receivers"), *r;
     size_t i;
     json_array_foreach(receivers, i, r)
     {
@@ -210,15 +211,15 @@ static void print_route(const json_t *answer, const char *topic, struct kap_buf 
                                       kap_json_get_cstr(r, "kind"),
                                       json_is_true(json_object_get(r, "notified")) ? "yes" : "no",
                                       kap_json_get_cstr(r, "detail") };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     if (json_array_size(receivers))
         kap_text_table_print(t, out);
     else
         kap_buf_addf(out, "The topic %s has no handler.\n", topic);
     kap_text_table_free(t);
-    if (!json_is_true(json_object_get(answer, "reaches-somebody")))
-        kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(answer, "level"));
+    if (!json_is_true(json_object_get(response, "reaches-somebody")))
+        kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(response, "level"));
 }
 
 /* It fails if nobody would be notified, for CI. */
@@ -226,55 +227,58 @@ static int show_route(struct kap_client *c, const char *topic, char **labels, si
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *answer;
+    json_t *response;
     kap_buf_adds(&path, "/alerts/route/");
     kap_client_escape(&path, topic);
     for (size_t i = 0; i < n; i++) {
         kap_buf_adds(&path, i ? "&label=" : "?label=");
         kap_client_escape(&path, labels[i]);
     }
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    const bool reaches_somebody = json_is_true(json_object_get(answer, "reaches-somebody"));
-    print_route(answer, topic, &out);
-    const int code = kap_command_json ? kap_command_print_json(json_incref(answer)) : kap_command_print(&out);
-    json_decref(answer);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    const bool reaches_somebody = json_is_true(json_object_get(response, "reaches-somebody"));
+    format_route(response, topic, &out);
+    const int code = kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out);
+    json_decref(response);
     return reaches_somebody ? code : KAP_EXIT_FAILED;
 }
 
-static int end_links(struct kap_client *c)
+static int revoke_action_links(struct kap_client *c)
 {
     struct kap_error err;
-    return kap_client_json(c, "DELETE", "/alerts/links", NULL, NULL, &err) == KAP_OK ? 0 : kap_program_failed(&err);
+    return kap_client_call_json(c, "DELETE", "/alerts/links", NULL, NULL, &err) == KAP_OK
+               ? 0
+               : kap_program_report_error(&err);
 }
 
-static int alerts(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_alerts(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n > 0 && strcmp(args[0], "list") == 0)
-        return list(c, args + 1, n - 1);
+        return list_alerts(c, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
-        return change(c, self, "/alerts/take", args + 1, n - 1);
+        return change_alerts(c, self, "/alerts/take", args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "unack") == 0 || strcmp(args[0], "release") == 0))
-        return change(c, self, "/alerts/release", args + 1, n - 1);
+        return change_alerts(c, self, "/alerts/release", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "escalate") == 0)
-        return change(c, self, "/alerts/escalate", args + 1, n - 1);
+        return change_alerts(c, self, "/alerts/escalate", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "end") == 0)
-        return change(c, self, "/alerts/end", args + 1, n - 1);
+        return change_alerts(c, self, "/alerts/end", args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "why") == 0)
-        return why(c, self, args[1]);
+        return explain_notifications(c, self, args[1]);
     if (n > 1 && strcmp(args[0], "route") == 0)
         return show_route(c, args[1], args + 2, n - 2);
     if (n == 1 && strcmp(args[0], "end-links") == 0)
-        return end_links(c);
+        return revoke_action_links(c);
     if (n == 1 && strcmp(args[0], "report") == 0)
-        return kap_alerts_report(c, last);
+        return kap_alerts_print_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
-        return kap_alerts_incidents(c, last);
-    return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
-                                     "'escalate', 'end' or 'why' with alerts, or 'route' with a topic");
+        return kap_alerts_list_incidents(c, last);
+    return kap_command_usage_error(self,
+                                   "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
+                                   "'escalate', 'end' or 'why' with alerts, or 'route' with a topic");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
@@ -287,6 +291,6 @@ const struct kap_command kap_open_alert_commands[] = {
       "[TAG=VALUE...] [level=LEVEL] [task=ID]\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, alerts, "list ack unack escalate end why route incidents report end-links" },
+      flags, run_alerts, "list ack unack escalate end why route incidents report end-links" },
     { 0 },
 };

@@ -13,96 +13,96 @@
 
 static struct {
     const char *id, *task, *recording, *query, *type, *cluster, *start, *stop, *past, *duration;
-    bool no_wait, real, recording_time;
+    bool no_wait, real_clock, recording_time;
     int64_t length_ns; /* of a recording of the stream */
-} opt;
+} options;
 
 static const struct kap_flag record_stream_flags[] = {
-    { KAP_FLAG_STRING, "task", &opt.task, "The task whose databases are recorded." },
-    { KAP_FLAG_STRING, "duration", &opt.duration, "How long to record." },
-    { KAP_FLAG_STRING, "recording-id", &opt.id, "The ID of the recording. Default: a random one." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "task", &options.task, "The task whose databases are recorded." },
+    { KAP_FLAG_STRING, "duration", &options.duration, "How long to record." },
+    { KAP_FLAG_STRING, "recording-id", &options.id, "The ID of the recording. Default: a random one." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag record_batch_flags[] = {
-    { KAP_FLAG_STRING, "task", &opt.task, "The batch task whose queries are run." },
-    { KAP_FLAG_STRING, "start", &opt.start, "Start of the range, RFC3339." },
-    { KAP_FLAG_STRING, "stop", &opt.stop, "End of the range, RFC3339. Default: now." },
-    { KAP_FLAG_STRING, "past", &opt.past, "Start of the range as a duration before its end." },
-    { KAP_FLAG_STRING, "recording-id", &opt.id, "The ID of the recording. Default: a random one." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "task", &options.task, "The batch task whose queries are run." },
+    { KAP_FLAG_STRING, "start", &options.start, "Start of the range, RFC3339." },
+    { KAP_FLAG_STRING, "stop", &options.stop, "End of the range, RFC3339. Default: now." },
+    { KAP_FLAG_STRING, "past", &options.past, "Start of the range as a duration before its end." },
+    { KAP_FLAG_STRING, "recording-id", &options.id, "The ID of the recording. Default: a random one." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag record_query_flags[] = {
-    { KAP_FLAG_STRING, "query", &opt.query, "The query; database and policy must be in it." },
-    { KAP_FLAG_STRING, "type", &opt.type, "stream or batch." },
-    { KAP_FLAG_STRING, "cluster", &opt.cluster, "The name of an InfluxDB of the configuration." },
-    { KAP_FLAG_STRING, "recording-id", &opt.id, "The ID of the recording. Default: a random one." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "query", &options.query, "The query; database and policy must be in it." },
+    { KAP_FLAG_STRING, "type", &options.type, "stream or batch." },
+    { KAP_FLAG_STRING, "cluster", &options.cluster, "The name of an InfluxDB of the configuration." },
+    { KAP_FLAG_STRING, "recording-id", &options.id, "The ID of the recording. Default: a random one." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag replay_flags[] = {
-    { KAP_FLAG_STRING, "recording", &opt.recording, "The recording." },
-    { KAP_FLAG_STRING, "task", &opt.task, "The task." },
-    { KAP_FLAG_STRING, "replay-id", &opt.id, "The ID of the replay. Default: a random one." },
-    { KAP_FLAG_BOOL, "real-clock", &opt.real, "Replay at the original speed, not as fast as possible." },
-    { KAP_FLAG_BOOL, "rec-time", &opt.recording_time, "Keep the times of the recording." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "recording", &options.recording, "The recording." },
+    { KAP_FLAG_STRING, "task", &options.task, "The task." },
+    { KAP_FLAG_STRING, "replay-id", &options.id, "The ID of the replay. Default: a random one." },
+    { KAP_FLAG_BOOL, "real-clock", &options.real_clock, "Replay at the original speed, not as fast as possible." },
+    { KAP_FLAG_BOOL, "rec-time", &options.recording_time, "Keep the times of the recording." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag live_batch_flags[] = {
-    { KAP_FLAG_STRING, "task", &opt.task, "The batch task whose queries are run." },
-    { KAP_FLAG_STRING, "start", &opt.start, "Start of the range, RFC3339." },
-    { KAP_FLAG_STRING, "stop", &opt.stop, "End of the range, RFC3339. Default: now." },
-    { KAP_FLAG_STRING, "past", &opt.past, "Start of the range as a duration before its end." },
-    { KAP_FLAG_STRING, "replay-id", &opt.id, "The ID of the replay. Default: a random one." },
-    { KAP_FLAG_BOOL, "real-clock", &opt.real, "Replay at the original speed, not as fast as possible." },
-    { KAP_FLAG_BOOL, "rec-time", &opt.recording_time, "Keep the times of the data." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "task", &options.task, "The batch task whose queries are run." },
+    { KAP_FLAG_STRING, "start", &options.start, "Start of the range, RFC3339." },
+    { KAP_FLAG_STRING, "stop", &options.stop, "End of the range, RFC3339. Default: now." },
+    { KAP_FLAG_STRING, "past", &options.past, "Start of the range as a duration before its end." },
+    { KAP_FLAG_STRING, "replay-id", &options.id, "The ID of the replay. Default: a random one." },
+    { KAP_FLAG_BOOL, "real-clock", &options.real_clock, "Replay at the original speed, not as fast as possible." },
+    { KAP_FLAG_BOOL, "rec-time", &options.recording_time, "Keep the times of the data." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag live_query_flags[] = {
-    { KAP_FLAG_STRING, "query", &opt.query, "The query; database and policy must be in it." },
-    { KAP_FLAG_STRING, "task", &opt.task, "The task." },
-    { KAP_FLAG_STRING, "cluster", &opt.cluster, "The name of an InfluxDB of the configuration." },
-    { KAP_FLAG_STRING, "replay-id", &opt.id, "The ID of the replay. Default: a random one." },
-    { KAP_FLAG_BOOL, "real-clock", &opt.real, "Replay at the original speed, not as fast as possible." },
-    { KAP_FLAG_BOOL, "rec-time", &opt.recording_time, "Keep the times of the data." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "query", &options.query, "The query; database and policy must be in it." },
+    { KAP_FLAG_STRING, "task", &options.task, "The task." },
+    { KAP_FLAG_STRING, "cluster", &options.cluster, "The name of an InfluxDB of the configuration." },
+    { KAP_FLAG_STRING, "replay-id", &options.id, "The ID of the replay. Default: a random one." },
+    { KAP_FLAG_BOOL, "real-clock", &options.real_clock, "Replay at the original speed, not as fast as possible." },
+    { KAP_FLAG_BOOL, "rec-time", &options.recording_time, "Keep the times of the data." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 
 /* For help and completion: those of all kinds. */
 static const struct kap_flag record_flags[] = {
-    { KAP_FLAG_STRING, "task", &opt.task, "stream, batch: the task." },
-    { KAP_FLAG_STRING, "duration", &opt.duration, "stream: how long to record." },
-    { KAP_FLAG_STRING, "start", &opt.start, "batch: start of the range, RFC3339." },
-    { KAP_FLAG_STRING, "stop", &opt.stop, "batch: end of the range, RFC3339. Default: now." },
-    { KAP_FLAG_STRING, "past", &opt.past, "batch: start of the range as a duration before its end." },
-    { KAP_FLAG_STRING, "query", &opt.query, "query: the query; database and policy must be in it." },
-    { KAP_FLAG_STRING, "type", &opt.type, "query: stream or batch." },
-    { KAP_FLAG_STRING, "cluster", &opt.cluster, "query: the name of an InfluxDB of the configuration." },
-    { KAP_FLAG_STRING, "recording-id", &opt.id, "The ID of the recording. Default: a random one." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "task", &options.task, "stream, batch: the task." },
+    { KAP_FLAG_STRING, "duration", &options.duration, "stream: how long to record." },
+    { KAP_FLAG_STRING, "start", &options.start, "batch: start of the range, RFC3339." },
+    { KAP_FLAG_STRING, "stop", &options.stop, "batch: end of the range, RFC3339. Default: now." },
+    { KAP_FLAG_STRING, "past", &options.past, "batch: start of the range as a duration before its end." },
+    { KAP_FLAG_STRING, "query", &options.query, "query: the query; database and policy must be in it." },
+    { KAP_FLAG_STRING, "type", &options.type, "query: stream or batch." },
+    { KAP_FLAG_STRING, "cluster", &options.cluster, "query: the name of an InfluxDB of the configuration." },
+    { KAP_FLAG_STRING, "recording-id", &options.id, "The ID of the recording. Default: a random one." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 static const struct kap_flag live_flags[] = {
-    { KAP_FLAG_STRING, "task", &opt.task, "The task." },
-    { KAP_FLAG_STRING, "start", &opt.start, "batch: start of the range, RFC3339." },
-    { KAP_FLAG_STRING, "stop", &opt.stop, "batch: end of the range, RFC3339. Default: now." },
-    { KAP_FLAG_STRING, "past", &opt.past, "batch: start of the range as a duration before its end." },
-    { KAP_FLAG_STRING, "query", &opt.query, "query: the query; database and policy must be in it." },
-    { KAP_FLAG_STRING, "cluster", &opt.cluster, "query: the name of an InfluxDB of the configuration." },
-    { KAP_FLAG_STRING, "replay-id", &opt.id, "The ID of the replay. Default: a random one." },
-    { KAP_FLAG_BOOL, "real-clock", &opt.real, "Replay at the original speed, not as fast as possible." },
-    { KAP_FLAG_BOOL, "rec-time", &opt.recording_time, "Keep the times of the data." },
-    { KAP_FLAG_BOOL, "no-wait", &opt.no_wait, "Do not wait for the end." },
+    { KAP_FLAG_STRING, "task", &options.task, "The task." },
+    { KAP_FLAG_STRING, "start", &options.start, "batch: start of the range, RFC3339." },
+    { KAP_FLAG_STRING, "stop", &options.stop, "batch: end of the range, RFC3339. Default: now." },
+    { KAP_FLAG_STRING, "past", &options.past, "batch: start of the range as a duration before its end." },
+    { KAP_FLAG_STRING, "query", &options.query, "query: the query; database and policy must be in it." },
+    { KAP_FLAG_STRING, "cluster", &options.cluster, "query: the name of an InfluxDB of the configuration." },
+    { KAP_FLAG_STRING, "replay-id", &options.id, "The ID of the replay. Default: a random one." },
+    { KAP_FLAG_BOOL, "real-clock", &options.real_clock, "Replay at the original speed, not as fast as possible." },
+    { KAP_FLAG_BOOL, "rec-time", &options.recording_time, "Keep the times of the data." },
+    { KAP_FLAG_BOOL, "no-wait", &options.no_wait, "Do not wait for the end." },
     { 0 },
 };
 
 /* --- requests --- */
 
-static void put(json_t *body, const char *key, const char *value)
+static void put_string(json_t *body, const char *key, const char *value)
 {
     if (value)
         json_object_set_new(body, key, json_string(value));
@@ -112,22 +112,22 @@ static void put_time(json_t *body, const char *key, int64_t time_ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_time_rfc3339nano(&text, time_ns);
-    put(body, key, text.p);
+    put_string(body, key, text.p);
 }
 
 static enum kap_status put_range(json_t *body, struct kap_error *err)
 {
     int64_t stop_ns = kap_clock_wall(&kap_clock_system), start_ns, past_ns;
-    if (!opt.start && !opt.past)
+    if (!options.start && !options.past)
         return kap_fail(err, KAP_EINVAL, "must set one of start or past flags.");
-    if (opt.start && opt.past)
+    if (options.start && options.past)
         return kap_fail(err, KAP_EINVAL, "cannot set both start and past flags.");
-    if (opt.stop)
-        KAP_TRY(kap_time_parse_rfc3339(kap_str(opt.stop), &stop_ns, err));
-    if (opt.start) {
-        KAP_TRY(kap_time_parse_rfc3339(kap_str(opt.start), &start_ns, err));
+    if (options.stop)
+        KAP_TRY(kap_time_parse_rfc3339(kap_str(options.stop), &stop_ns, err));
+    if (options.start) {
+        KAP_TRY(kap_time_parse_rfc3339(kap_str(options.start), &start_ns, err));
     } else {
-        KAP_TRY(kap_duration_parse_influx(kap_str(opt.past), &past_ns, err));
+        KAP_TRY(kap_duration_parse_influx(kap_str(options.past), &past_ns, err));
         start_ns = stop_ns - past_ns;
     }
     put_time(body, "start", start_ns);
@@ -135,12 +135,12 @@ static enum kap_status put_range(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
-static void put_run(json_t *body)
+static void put_replay_fields(json_t *body)
 {
-    put(body, "id", opt.id);
-    put(body, "task", opt.task);
-    put(body, "clock", opt.real ? "real" : "fast");
-    json_object_set_new(body, "recording-time", json_boolean(opt.recording_time));
+    put_string(body, "id", options.id);
+    put_string(body, "task", options.task);
+    put_string(body, "clock", options.real_clock ? "real" : "fast");
+    json_object_set_new(body, "recording-time", json_boolean(options.recording_time));
 }
 
 /* --- waiting --- */
@@ -153,8 +153,8 @@ static void show_progress(const json_t *state, int64_t began_ns)
     if (!isatty(STDERR_FILENO) || seconds < 1)
         return;
     fprintf(stderr, "\r%s: %llds", kap_json_get_cstr(state, "id"), (long long)seconds);
-    if (opt.length_ns > 0)
-        fprintf(stderr, " of %llds", (long long)(opt.length_ns / KAP_S));
+    if (options.length_ns > 0)
+        fprintf(stderr, " of %llds", (long long)(options.length_ns / KAP_S));
     if (bytes > 0)
         fprintf(stderr, ", %lld KiB", (long long)(bytes / 1024));
     fputs("\033[K", stderr);
@@ -166,7 +166,7 @@ static void end_progress(void)
         fputs("\r\033[K", stderr);
 }
 
-static enum kap_status wait_for(struct kap_client *c, json_t **state, struct kap_error *err)
+static enum kap_status wait_for_end(struct kap_client *c, json_t **state, struct kap_error *err)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     while (strcmp(kap_json_get_cstr(*state, "status"), "running") == 0) {
@@ -174,8 +174,8 @@ static enum kap_status wait_for(struct kap_client *c, json_t **state, struct kap
         const struct timespec pause = { .tv_nsec = POLL_NS };
         nanosleep(&pause, NULL);
         json_t *next;
-        KAP_TRY(
-            kap_client_json(c, "GET", kap_json_get_cstr(json_object_get(*state, "link"), "href"), NULL, &next, err));
+        KAP_TRY(kap_client_call_json(c, "GET", kap_json_get_cstr(json_object_get(*state, "link"), "href"), NULL, &next,
+                                     err));
         json_decref(*state);
         *state = next;
     }
@@ -184,14 +184,14 @@ static enum kap_status wait_for(struct kap_client *c, json_t **state, struct kap
 }
 
 /* Takes the body. Prints the ID: when it has ended, or at once with -no-wait. */
-static int start(struct kap_client *c, const char *path, json_t *body, const char *unknown)
+static int run_operation(struct kap_client *c, const char *path, json_t *body, const char *default_error)
 {
     struct kap_error err;
     json_t *state = NULL;
-    enum kap_status st = kap_client_json(c, "POST", path, body, &state, &err);
+    enum kap_status st = kap_client_call_json(c, "POST", path, body, &state, &err);
     json_decref(body);
-    if (st == KAP_OK && !opt.no_wait)
-        st = wait_for(c, &state, &err);
+    if (st == KAP_OK && !options.no_wait)
+        st = wait_for_end(c, &state, &err);
     int code = 0;
     if (st == KAP_OK) {
         KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -199,10 +199,10 @@ static int start(struct kap_client *c, const char *path, json_t *body, const cha
         code = kap_command_print(&out);
         if (strcmp(kap_json_get_cstr(state, "status"), "failed") == 0)
             st = kap_fail(&err, KAP_EIO, "%s",
-                          *kap_json_get_cstr(state, "error") ? kap_json_get_cstr(state, "error") : unknown);
+                          *kap_json_get_cstr(state, "error") ? kap_json_get_cstr(state, "error") : default_error);
     }
     json_decref(state);
-    return st == KAP_OK ? code : kap_program_failed(&err);
+    return st == KAP_OK ? code : kap_program_report_error(&err);
 }
 
 #define RECORD_FAILED "recording failed: unknown reason"
@@ -217,62 +217,62 @@ static const char *read_flags(const struct kap_flag *flags, char **args, size_t 
     return used < n ? "Too many arguments" : NULL;
 }
 
-static int with_range(struct kap_client *c, const char *path, json_t *body, const char *unknown)
+static int run_with_range(struct kap_client *c, const char *path, json_t *body, const char *default_error)
 {
     struct kap_error err;
     if (put_range(body, &err) == KAP_OK)
-        return start(c, path, body, unknown);
+        return run_operation(c, path, body, default_error);
     json_decref(body);
-    return kap_program_failed(&err);
+    return kap_program_report_error(&err);
 }
 
 static int record_stream(struct kap_client *c, const struct kap_command *self)
 {
     struct kap_error err;
     int64_t duration_ns;
-    if (!opt.task || !opt.duration)
-        return kap_command_incomplete(self, "both task and duration are required");
-    if (kap_duration_parse_influx(kap_str(opt.duration), &duration_ns, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    opt.length_ns = duration_ns;
+    if (!options.task || !options.duration)
+        return kap_command_missing_argument(self, "both task and duration are required");
+    if (kap_duration_parse_influx(kap_str(options.duration), &duration_ns, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    options.length_ns = duration_ns;
     json_t *body = json_object();
-    put(body, "id", opt.id);
-    put(body, "task", opt.task);
+    put_string(body, "id", options.id);
+    put_string(body, "task", options.task);
     put_time(body, "stop", kap_clock_wall(&kap_clock_system) + duration_ns);
-    return start(c, "/recordings/stream", body, RECORD_FAILED);
+    return run_operation(c, "/recordings/stream", body, RECORD_FAILED);
 }
 
 static int record_batch(struct kap_client *c, const struct kap_command *self)
 {
-    if (!opt.task)
-        return kap_command_incomplete(self, "task is required");
+    if (!options.task)
+        return kap_command_missing_argument(self, "task is required");
     json_t *body = json_object();
-    put(body, "id", opt.id);
-    put(body, "task", opt.task);
-    return with_range(c, "/recordings/batch", body, RECORD_FAILED);
+    put_string(body, "id", options.id);
+    put_string(body, "task", options.task);
+    return run_with_range(c, "/recordings/batch", body, RECORD_FAILED);
 }
 
 static int record_query(struct kap_client *c, const struct kap_command *self)
 {
-    if (!opt.query || !opt.type)
-        return kap_command_incomplete(self, "both query and type are required");
+    if (!options.query || !options.type)
+        return kap_command_missing_argument(self, "both query and type are required");
     json_t *body = json_object();
-    put(body, "id", opt.id);
-    put(body, "query", opt.query);
-    put(body, "type", opt.type);
-    put(body, "cluster", opt.cluster);
-    return start(c, "/recordings/query", body, RECORD_FAILED);
+    put_string(body, "id", options.id);
+    put_string(body, "query", options.query);
+    put_string(body, "type", options.type);
+    put_string(body, "cluster", options.cluster);
+    return run_operation(c, "/recordings/query", body, RECORD_FAILED);
 }
 
-static int unknown_kind(const char *format, const char *kind)
+static int report_unknown_kind(const char *command, const char *kind)
 {
     struct kap_error err;
-    (void)kap_fail(&err, KAP_EINVAL, "Unknown %s type \"%s\", expected %s", format, kind,
-                   strcmp(format, "record") == 0 ? "'stream', 'batch' or 'query'" : "'batch' or 'query'");
-    return kap_program_failed(&err);
+    (void)kap_fail(&err, KAP_EINVAL, "Unknown %s type \"%s\", expected %s", command, kind,
+                   strcmp(command, "record") == 0 ? "'stream', 'batch' or 'query'" : "'batch' or 'query'");
+    return kap_program_report_error(&err);
 }
 
-static int record(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_record(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     static const struct {
         const char *name;
@@ -283,54 +283,54 @@ static int record(struct kap_client *c, const struct kap_command *self, char **a
                   { "query", record_query_flags, record_query } };
     struct kap_error err;
     if (n == 0)
-        return kap_command_misused(self, "Must specify 'stream', 'batch' or 'query'");
+        return kap_command_usage_error(self, "Must specify 'stream', 'batch' or 'query'");
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(args[0], kinds[i].name) != 0)
             continue;
-        const char *wrong = read_flags(kinds[i].flags, args + 1, n - 1, &err);
-        return wrong ? kap_command_misused(self, wrong) : kinds[i].run(c, self);
+        const char *complaint = read_flags(kinds[i].flags, args + 1, n - 1, &err);
+        return complaint ? kap_command_usage_error(self, complaint) : kinds[i].run(c, self);
     }
-    return unknown_kind("record", args[0]);
+    return report_unknown_kind("record", args[0]);
 }
 
-static int replay(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_replay(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
-    const char *wrong = read_flags(replay_flags, args, n, &err);
-    if (wrong)
-        return kap_command_misused(self, wrong);
-    if (!opt.recording)
-        return kap_command_incomplete(self, "must pass recording ID");
-    if (!opt.task)
-        return kap_command_incomplete(self, "must pass task ID");
+    const char *complaint = read_flags(replay_flags, args, n, &err);
+    if (complaint)
+        return kap_command_usage_error(self, complaint);
+    if (!options.recording)
+        return kap_command_missing_argument(self, "must pass recording ID");
+    if (!options.task)
+        return kap_command_missing_argument(self, "must pass task ID");
     json_t *body = json_object();
-    put_run(body);
-    put(body, "recording", opt.recording);
-    return start(c, "/replays", body, REPLAY_FAILED);
+    put_replay_fields(body);
+    put_string(body, "recording", options.recording);
+    return run_operation(c, "/replays", body, REPLAY_FAILED);
 }
 
-static int replay_live(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_replay_live(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (n == 0)
-        return kap_command_misused(self, "Must specify 'batch' or 'query'");
+        return kap_command_usage_error(self, "Must specify 'batch' or 'query'");
     const bool batch = strcmp(args[0], "batch") == 0;
     if (!batch && strcmp(args[0], "query") != 0)
-        return unknown_kind("replay-live", args[0]);
-    const char *wrong = read_flags(batch ? live_batch_flags : live_query_flags, args + 1, n - 1, &err);
-    if (wrong)
-        return kap_command_misused(self, wrong);
-    if (batch && !opt.task)
-        return kap_command_incomplete(self, "task is required");
-    if (!batch && (!opt.query || !opt.task))
-        return kap_command_incomplete(self, "both query and task are required");
+        return report_unknown_kind("replay-live", args[0]);
+    const char *complaint = read_flags(batch ? live_batch_flags : live_query_flags, args + 1, n - 1, &err);
+    if (complaint)
+        return kap_command_usage_error(self, complaint);
+    if (batch && !options.task)
+        return kap_command_missing_argument(self, "task is required");
+    if (!batch && (!options.query || !options.task))
+        return kap_command_missing_argument(self, "both query and task are required");
     json_t *body = json_object();
-    put_run(body);
+    put_replay_fields(body);
     if (batch)
-        return with_range(c, "/replays/batch", body, REPLAY_FAILED);
-    put(body, "query", opt.query);
-    put(body, "cluster", opt.cluster);
-    return start(c, "/replays/query", body, REPLAY_FAILED);
+        return run_with_range(c, "/replays/batch", body, REPLAY_FAILED);
+    put_string(body, "query", options.query);
+    put_string(body, "cluster", options.cluster);
+    return run_operation(c, "/replays/query", body, REPLAY_FAILED);
 }
 
 const struct kap_command kap_replay_commands[] = {
@@ -338,12 +338,12 @@ const struct kap_command kap_replay_commands[] = {
       "stream -task ID -duration DURATION\n       kapacitor record batch -task ID -start TIME|-past DURATION [-stop "
       "TIME]\n"
       "       kapacitor record query -query TEXT -type stream|batch [-cluster NAME]\n\nPrints the recording's ID.",
-      record_flags, record, "stream batch query" },
+      record_flags, run_record, "stream batch query" },
     { "replay", "Replay a recording to a task.", "-recording ID -task ID [options]\n\nPrints the replay's ID.",
-      replay_flags, replay },
+      replay_flags, run_replay },
     { "replay-live", "Replay the results of queries to a task, without a recording.",
       "batch -task ID -start TIME|-past DURATION [-stop TIME]\n"
       "       kapacitor replay-live query -task ID -query TEXT [-cluster NAME]\n\nPrints the replay's ID.",
-      live_flags, replay_live, "batch query" },
+      live_flags, run_replay_live, "batch query" },
     { 0 },
 };

@@ -15,19 +15,19 @@
 /* --- reading --- */
 
 /* Takes `place`. */
-static struct definition *add_task(struct definitions *all, const char *id, char *place)
+static struct definition *add_task(struct definitions *all, const char *id, char *location)
 {
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n] = (struct definition){ .kind = DEFINITION_TASK, .id = kap_strdup(id), .is_rule = true };
-    all->v[all->n].path = place;
+    all->v[all->n].path = location;
     return &all->v[all->n++];
 }
 
 static void add_broken_file(struct definitions *all, const char *path, const char *message)
 {
     const char *end = kap_str_has_prefix(kap_str(message), kap_str(path)) ? strstr(message + strlen(path), ": ") : NULL;
-    char *place = end ? kap_strndup(message, (size_t)(end - message)) : kap_strdup(path);
-    add_task(all, path, place)->error = kap_strdup(end ? end + 2 : message);
+    char *location = end ? kap_strndup(message, (size_t)(end - message)) : kap_strdup(path);
+    add_task(all, path, location)->error = kap_strdup(end ? end + 2 : message);
 }
 
 void rules_add_file(struct definitions *all, const char *path)
@@ -35,7 +35,7 @@ void rules_add_file(struct definitions *all, const char *path)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_rule_file file;
     struct kap_error err;
-    if (kap_program_read(path, &text, &err) != KAP_OK ||
+    if (kap_program_read_file(path, &text, &err) != KAP_OK ||
         kap_rule_file_read(path, kap_buf_str(&text), &file, &err) != KAP_OK) {
         add_broken_file(all, path, err.msg);
         return;
@@ -48,8 +48,8 @@ void rules_add_file(struct definitions *all, const char *path)
         all->rules.warnings = json_array();
     for (size_t i = 0; i < file.nwarnings; i++) {
         const struct kap_rule_warning *w = &file.warnings[i];
-        KAP_AUTO_FREE char *place = kap_asprintf("%s:%zu", path, w->line);
-        json_array_append_new(all->rules.warnings, json_pack("{s:s, s:s, s:b}", "place", place, "message", w->text,
+        KAP_AUTO_FREE char *location = kap_asprintf("%s:%zu", path, w->line);
+        json_array_append_new(all->rules.warnings, json_pack("{s:s, s:s, s:b}", "place", location, "message", w->text,
                                                              "harmless", w->is_harmless));
     }
     kap_rule_file_done(&file);
@@ -72,7 +72,7 @@ bool rules_recognize_file(const char *path, struct kap_str text)
     return matches;
 }
 
-bool rules_has_generated(const struct definition *d)
+bool rules_is_generated_task(const struct definition *d)
 {
     return d->kind == DEFINITION_TASK && kap_rule_script_is_generated(kap_json_get_str(d->body, "script"));
 }
@@ -87,7 +87,7 @@ bool rules_have_error(const struct definitions *all)
 
 bool rules_are_complete(const struct definitions *all)
 {
-    return !rules_have_error(all) && all->rules.has_folder && !all->rules.ignored;
+    return !rules_have_error(all) && all->rules.has_folder && !all->rules.nested_file;
 }
 
 void rules_shorten_findings(const struct definitions *all, json_t *findings)
@@ -144,8 +144,8 @@ void rules_refuse_file(const struct definitions *all, struct definition *rule, c
     assert(colon && !rule->error);
     rule->error = kap_strdup(message);
     for (size_t i = 0; i < all->n; i++)
-        all->v[i].is_held |= all->v[i].is_rule &&
-                             strncmp(all->v[i].path, rule->path, (size_t)(colon - rule->path) + 1) == 0;
+        all->v[i].is_blocked |= all->v[i].is_rule &&
+                                strncmp(all->v[i].path, rule->path, (size_t)(colon - rule->path) + 1) == 0;
 }
 
 /* --- exporting --- */
@@ -175,7 +175,7 @@ static enum kap_status write_groups(json_t *rules, struct kap_buf *out, struct k
 }
 
 /* Writes the text of a file, and removes from `rules` those that it does not reproduce. Returns true if there were none. */
-static bool try_file(const char *path, json_t *rules, const struct definitions *server, struct kap_buf *text)
+static bool write_and_verify(const char *path, json_t *rules, const struct definitions *server, struct kap_buf *text)
 {
     struct kap_rule_file file = { 0 };
     struct kap_error err;
@@ -188,11 +188,11 @@ static bool try_file(const char *path, json_t *rules, const struct definitions *
         if (d && kap_str_eq(kap_json_get_str(d->body, "script"), file.tasks[i].script))
             json_object_set(equal, d->id, json_object_get(rules, d->id));
     }
-    const bool is_whole = json_object_size(equal) == json_object_size(rules);
+    const bool kept_all = json_object_size(equal) == json_object_size(rules);
     json_object_clear(rules);
     json_object_update_new(rules, equal);
     kap_rule_file_done(&file);
-    return is_whole;
+    return kept_all;
 }
 
 static void collect_file(const char *path, json_t *rules, struct definitions *server, json_t *files)
@@ -200,7 +200,7 @@ static void collect_file(const char *path, json_t *rules, struct definitions *se
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const json_t *rule;
     const char *id;
-    while (!try_file(path, rules, server, &text))
+    while (!write_and_verify(path, rules, server, &text))
         continue;
     json_object_foreach(rules, id, rule)
     {
@@ -211,7 +211,7 @@ static void collect_file(const char *path, json_t *rules, struct definitions *se
 }
 
 /* Notes the rule of a task under the path of its file, unless that file exists. */
-static void assign_file(const char *dir, const struct definition *d, json_t *by_path)
+static void assign_to_file(const char *dir, const struct definition *d, json_t *by_path)
 {
     json_t *rule = kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry);
     const char *name = kap_json_get_cstr(rule, "file");
@@ -237,8 +237,8 @@ void rules_collect_files(const char *dir, struct definitions *server, const stru
         if (file && file->is_rule && !definition_is_same(file, d, "      ", &difference))
             fprintf(stderr, "%s: warning: the rule file is kept, but would change the task %s:\n%s", file->path, d->id,
                     kap_buf_str(&difference).p);
-        if (!file && rules_has_generated(d) && kap_str_is(kap_json_get_str(d->body, "status"), "enabled"))
-            assign_file(dir, d, by_path);
+        if (!file && rules_is_generated_task(d) && kap_str_is(kap_json_get_str(d->body, "status"), "enabled"))
+            assign_to_file(dir, d, by_path);
     }
     json_object_foreach(by_path, path, rules) collect_file(path, rules, server, files);
     json_decref(by_path);

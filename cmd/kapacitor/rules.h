@@ -9,7 +9,7 @@
 void rules_add_file(struct definitions *all, const char *path);
 /* For a file outside of a directory: does it look like a rule file, even if its YAML is invalid? */
 bool rules_recognize_file(const char *path, struct kap_str text);
-bool rules_has_generated(const struct definition *d);
+bool rules_is_generated_task(const struct definition *d);
 bool rules_have_error(const struct definitions *all);
 /* False if the directory has no rules folder, or a file that was not read may define any rule. */
 bool rules_are_complete(const struct definitions *all);

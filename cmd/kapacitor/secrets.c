@@ -18,7 +18,7 @@ json_t *secrets_find_part(const struct definition *d)
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err)
 {
     if (kap_has_references(secrets_find_part(d)))
-        d->written = json_deep_copy(d->body);
+        d->unresolved_body = json_deep_copy(d->body);
     return kap_references_resolve(secrets_find_part(d), NULL, err);
 }
 
@@ -27,10 +27,10 @@ void secrets_resolve_all(struct definitions *all)
     for (size_t i = 0; i < all->n; i++) {
         struct definition *d = &all->v[i];
         struct kap_error err;
-        if (!d->written || d->error)
+        if (!d->unresolved_body || d->error)
             continue;
         json_decref(d->body);
-        d->body = json_deep_copy(d->written);
+        d->body = json_deep_copy(d->unresolved_body);
         if (kap_references_resolve(secrets_find_part(d), d->path, &err) != KAP_OK) {
             d->error = kap_strdup(err.msg);
             json_decref(d->body);
@@ -39,23 +39,23 @@ void secrets_resolve_all(struct definitions *all)
     }
 }
 
-json_t *secrets_mark_values(const struct definition *d)
+json_t *secrets_mask_values(const struct definition *d)
 {
     json_t *versions[2] = { json_deep_copy(d->body), NULL };
     if (d->kind <= DEFINITION_TASK)
-        kap_audit_hide(NULL, KAP_DEFINITION_TASK, kap_str(d->id), versions);
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_TASK, kap_str(d->id), versions);
     else if (d->kind == DEFINITION_HANDLER)
-        kap_audit_hide(NULL, KAP_DEFINITION_HANDLER, kap_str(d->id), versions);
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_HANDLER, kap_str(d->id), versions);
     else if (d->kind == DEFINITION_PERSON)
-        kap_audit_hide(NULL, KAP_DEFINITION_ON_CALL, kap_str(d->id), versions);
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_ON_CALL, kap_str(d->id), versions);
     else if (strstr(kap_json_get_cstr(d->body, "calendar"), "://"))
         json_object_set_new(versions[0], "calendar", json_string(KAP_AUDIT_HIDDEN));
     return versions[0];
 }
 
-bool secrets_is_marked(const json_t *mark)
+bool secrets_is_masked(const json_t *value)
 {
-    return kap_str_is(kap_json_text(mark), KAP_AUDIT_HIDDEN);
+    return kap_str_is(kap_json_text(value), KAP_AUDIT_HIDDEN);
 }
 
 bool secrets_is_private_url(const json_t *v)
@@ -82,41 +82,41 @@ static void hide_strings(json_t *v, const char *text)
 
 /* Hides what the file refers to, and the secrets of the server that the file no longer has. Items of a list may have moved, so
  * a list is hidden as a whole. `marks` belong to `had`. */
-static void hide_secrets(const json_t *written, const json_t *marks, json_t *wanted, json_t *had)
+static void hide_secrets(const json_t *unresolved, const json_t *masked, json_t *wanted, json_t *current)
 {
     const char *key;
     json_t *v;
-    if (kap_is_reference(written) || (json_is_array(written) && kap_has_references(written)) ||
-        (!wanted && (secrets_is_marked(marks) || secrets_is_private_url(had)))) {
-        hide_strings(wanted, json_equal(wanted, had) ? "(secret)" : "(new secret)");
-        hide_strings(had, "(secret)");
+    if (kap_is_reference(unresolved) || (json_is_array(unresolved) && kap_has_references(unresolved)) ||
+        (!wanted && (secrets_is_masked(masked) || secrets_is_private_url(current)))) {
+        hide_strings(wanted, json_equal(wanted, current) ? "(secret)" : "(new secret)");
+        hide_strings(current, "(secret)");
         return;
     }
     json_object_foreach(wanted, key, v)
     {
-        hide_secrets(json_object_get(written, key), json_object_get(marks, key), v, json_object_get(had, key));
+        hide_secrets(json_object_get(unresolved, key), json_object_get(masked, key), v, json_object_get(current, key));
     }
-    json_object_foreach(had, key, v)
+    json_object_foreach(current, key, v)
     {
         if (!json_object_get(wanted, key))
-            hide_secrets(NULL, json_object_get(marks, key), NULL, v);
+            hide_secrets(NULL, json_object_get(masked, key), NULL, v);
     }
 }
 
-bool secrets_compare_definitions(const struct definition *wanted, const struct definition *had, const char *margin,
-                                 struct kap_buf *why)
+bool secrets_compare_definitions(const struct definition *wanted, const struct definition *current, const char *margin,
+                                 struct kap_buf *diff)
 {
     KAP_AUTO_BUF struct kap_buf with_secrets = { 0 };
-    if (definition_is_same(wanted, had, margin, &with_secrets))
+    if (definition_is_same(wanted, current, margin, &with_secrets))
         return true;
-    struct definition after = *wanted, before = *had;
-    json_t *marks = secrets_mark_values(had);
+    struct definition after = *wanted, before = *current;
+    json_t *masked = secrets_mask_values(current);
     after.body = json_deep_copy(wanted->body);
-    before.body = json_deep_copy(had->body);
-    hide_secrets(wanted->written, marks, after.body, before.body);
-    (void)definition_is_same(&after, &before, margin, why);
+    before.body = json_deep_copy(current->body);
+    hide_secrets(wanted->unresolved_body, masked, after.body, before.body);
+    (void)definition_is_same(&after, &before, margin, diff);
     json_decref(after.body);
     json_decref(before.body);
-    json_decref(marks);
+    json_decref(masked);
     return false;
 }

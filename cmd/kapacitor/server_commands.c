@@ -8,32 +8,32 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static int level(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_level(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_misused(self, "Must specify one level: debug, info or error");
+        return kap_command_usage_error(self, "Must specify one level: debug, info or error");
     struct kap_error err;
     json_t *body = json_pack("{s:s}", "level", args[0]);
-    const enum kap_status st = kap_client_json(c, "POST", "/loglevel", body, NULL, &err);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/loglevel", body, NULL, &err);
     json_decref(body);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 static const struct kap_flag stats_flags[] = { KAP_JSON_FLAG, { 0 } };
 
 /* What `stats general` shows, as JSON. */
-static json_t *general_json(const json_t *vars)
+static json_t *general_stats_to_json(const json_t *vars)
 {
-    static const char *const members[] = { "cluster_id",        "server_id",         "host",     "num_tasks",
-                                           "num_enabled_tasks", "num_subscriptions", "platform", "version" };
+    static const char *const keys[] = { "cluster_id",        "server_id",         "host",     "num_tasks",
+                                        "num_enabled_tasks", "num_subscriptions", "platform", "version" };
     json_t *out = json_object();
-    for (size_t i = 0; i < KAP_COUNT(members); i++)
-        json_object_set(out, members[i], json_object_get(vars, members[i]));
+    for (size_t i = 0; i < KAP_COUNT(keys); i++)
+        json_object_set(out, keys[i], json_object_get(vars, keys[i]));
     return out;
 }
 
 /* And `stats ingress`: tags and values of each stream of points. */
-static json_t *ingress_json(const json_t *vars)
+static json_t *ingress_stats_to_json(const json_t *vars)
 {
     json_t *out = json_array(), *stat;
     const char *key;
@@ -51,22 +51,22 @@ static json_t *ingress_json(const json_t *vars)
     return out;
 }
 
-static int stats(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_stats(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     const bool general = n == 1 && strcmp(args[0], "general") == 0;
     if (n != 1)
-        return kap_command_incomplete(self, "must provide a stats category");
+        return kap_command_missing_argument(self, "must provide a stats category");
     if (!general && strcmp(args[0], "ingress") != 0)
-        return kap_command_misused(self, "Must specify 'general' or 'ingress'");
+        return kap_command_usage_error(self, "Must specify 'general' or 'ingress'");
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *vars = NULL;
-    if (kap_client_json(c, "GET", "/debug/vars", NULL, &vars, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", "/debug/vars", NULL, &vars, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json) {
-        json_t *shown = general ? general_json(vars) : ingress_json(vars);
+        json_t *shown = general ? general_stats_to_json(vars) : ingress_stats_to_json(vars);
         json_decref(vars);
         return kap_command_print_json(shown);
     }
@@ -78,19 +78,19 @@ static int stats(struct kap_client *c, const struct kap_command *self, char **ar
     return kap_command_print(&out);
 }
 
-static int vars(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_vars(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
     if (kap_client_call(c, "GET", "/debug/vars", NULL, &out, &err) != KAP_OK)
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     kap_buf_addc(&out, '\n');
     return kap_command_print(&out);
 }
 
-static bool print_piece(void *ctx, struct kap_str piece)
+static bool print_chunk(void *ctx, struct kap_str chunk)
 {
-    return fwrite(piece.p, 1, piece.n, stdout) == piece.n && fflush(stdout) == 0;
+    return fwrite(chunk.p, 1, chunk.n, stdout) == chunk.n && fflush(stdout) == 0;
 }
 
 /* NAME=VALUE arguments as the parameters of a URL. */
@@ -110,45 +110,45 @@ static enum kap_status add_filters(char **args, size_t n, struct kap_buf *path, 
 }
 
 /* The usual end of a command that follows something; each piece was flushed. */
-static void interrupted(int signum)
+static void on_interrupt(int signum)
 {
     _exit(0);
 }
 
-static int follow(struct kap_client *c, struct kap_buf *path, char **args, size_t n)
+static int follow_log(struct kap_client *c, struct kap_buf *path, char **args, size_t n)
 {
     struct kap_error err;
-    signal(SIGINT, interrupted);
-    signal(SIGTERM, interrupted);
+    signal(SIGINT, on_interrupt);
+    signal(SIGTERM, on_interrupt);
     enum kap_status st = add_filters(args, n, path, &err);
     if (st == KAP_OK)
-        st = kap_client_follow(c, path->p, 0, print_piece, NULL, &err);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+        st = kap_client_follow(c, path->p, 0, print_chunk, NULL, &err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-static int logs(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_logs(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/kapacitor/v1preview/logs");
-    return follow(c, &path, args, n);
+    return follow_log(c, &path, args, n);
 }
 
-static int watch(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_watch(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n == 0)
-        return kap_command_incomplete(self, "must provide task ID.");
+        return kap_command_missing_argument(self, "must provide task ID.");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, args[0]);
-    if (kap_client_json(c, "GET", path.p, NULL, NULL, NULL) == KAP_ENOTFOUND)
+    if (kap_client_call_json(c, "GET", path.p, NULL, NULL, NULL) == KAP_ENOTFOUND)
         fprintf(stderr, "warning: there is no task \"%s\" yet\n", args[0]);
     kap_buf_reset(&path);
     kap_buf_adds(&path, "/kapacitor/v1preview/logs?task=");
     kap_client_escape(&path, args[0]);
-    return follow(c, &path, args + 1, n - 1);
+    return follow_log(c, &path, args + 1, n - 1);
 }
 
-static int version(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_version(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_buf_addf(&out, "Kapacitor OSS %s (git: HEAD %s)\n", KAP_VERSION, KAP_COMMIT);
@@ -156,12 +156,13 @@ static int version(struct kap_client *c, const struct kap_command *self, char **
 }
 
 const struct kap_command kap_server_commands[] = {
-    { "level", "Set the server's log level.", "debug|info|error", NULL, level, "debug info error" },
-    { "stats", "Show statistics of the server.", "general|ingress [-json]", stats_flags, stats, "general ingress" },
-    { "vars", "Print all statistics of the server as JSON.", "", NULL, vars },
-    { "logs", "Follow the server's log.", "[NAME=VALUE...]\n       kapacitor logs service=http lvl=info+", NULL, logs },
+    { "level", "Set the server's log level.", "debug|info|error", NULL, run_level, "debug info error" },
+    { "stats", "Show statistics of the server.", "general|ingress [-json]", stats_flags, run_stats, "general ingress" },
+    { "vars", "Print all statistics of the server as JSON.", "", NULL, run_vars },
+    { "logs", "Follow the server's log.", "[NAME=VALUE...]\n       kapacitor logs service=http lvl=info+", NULL,
+      run_logs },
     { "watch", "Follow the log of a task.", "TASK-ID [NAME=VALUE...]\n       kapacitor watch cpu_alert node=log5", NULL,
-      watch, "<tasks>" },
-    { "version", "Print the version of this client.", "", NULL, version },
+      run_watch, "<tasks>" },
+    { "version", "Print the version of this client.", "", NULL, run_version },
     { 0 },
 };

@@ -19,7 +19,7 @@ static enum kap_status test_services(struct kap_client *c, const char *pattern, 
     size_t i;
     kap_buf_adds(&path, "/service-tests?pattern=");
     kap_client_escape(&path, pattern);
-    KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &list, err));
+    KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &list, err));
     enum kap_status st = KAP_OK;
     json_array_foreach(json_object_get(list, "services"), i, service)
     {
@@ -28,7 +28,7 @@ static enum kap_status test_services(struct kap_client *c, const char *pattern, 
         kap_buf_reset(&path);
         kap_buf_adds(&path, "/service-tests/");
         kap_client_escape(&path, name ? name : "");
-        st = kap_client_json(c, "POST", path.p, json_object_get(service, "options"), &result, err);
+        st = kap_client_call_json(c, "POST", path.p, json_object_get(service, "options"), &result, err);
         if (st != KAP_OK)
             break;
         json_object_set(result, "service", json_object_get(service, "name"));
@@ -54,19 +54,19 @@ static void print_results(const json_t *results, struct kap_buf *out)
         const char *const cells[] = { name ? name : "",
                                       json_is_true(json_object_get(result, "success")) ? "true" : "false",
                                       message ? message : "" };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
-static int service_tests(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_service_tests(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 0)
-        return kap_command_incomplete(self, "must provide at least one service name or pattern.");
+        return kap_command_missing_argument(self, "must provide at least one service name or pattern.");
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *results = json_array();
     enum kap_status st = KAP_OK;
@@ -77,70 +77,71 @@ static int service_tests(struct kap_client *c, const struct kap_command *self, c
     if (st == KAP_OK)
         print_results(results, &out);
     json_decref(results);
-    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
+    return st == KAP_OK ? kap_command_print(&out) : kap_program_report_error(&err);
 }
 
 /* --- backup --- */
 
-struct target {
+struct backup_file {
     int fd;
-    uint64_t written;
+    uint64_t written_bytes;
     int error;
 };
 
-static bool save_piece(void *ctx, struct kap_str piece)
+static bool write_chunk(void *ctx, struct kap_str chunk)
 {
-    struct target *t = ctx;
-    while (piece.n > 0) {
-        const ssize_t n = write(t->fd, piece.p, piece.n);
+    struct backup_file *t = ctx;
+    while (chunk.n > 0) {
+        const ssize_t n = write(t->fd, chunk.p, chunk.n);
         if (n < 0 && errno == EINTR)
             continue;
         if (n <= 0) {
             t->error = n < 0 ? errno : ENOSPC;
             return false;
         }
-        piece = kap_strn(piece.p + n, piece.n - (size_t)n);
-        t->written += (uint64_t)n;
+        chunk = kap_strn(chunk.p + n, chunk.n - (size_t)n);
+        t->written_bytes += (uint64_t)n;
     }
     return true;
 }
 
 /* Under another name until it is whole: a backup that broke off must not look like one. To /dev/stdout, or a pipe, as it comes. */
-static enum kap_status save(struct kap_client *c, const char *path, struct kap_error *err)
+static enum kap_status download_backup(struct kap_client *c, const char *path, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *place = kap_place_of(path);
-    KAP_AUTO_FREE char *part = place ? kap_asprintf("%s.part", place) : kap_strdup(path);
-    struct target t = { .fd = open(part, O_WRONLY | O_CLOEXEC | (place ? O_CREAT | O_TRUNC : 0), 0600) };
+    KAP_AUTO_FREE char *final_path = kap_resolve_file_to_replace(path);
+    KAP_AUTO_FREE char *write_path = final_path ? kap_asprintf("%s.part", final_path) : kap_strdup(path);
+    struct backup_file t = { .fd = open(write_path, O_WRONLY | O_CLOEXEC | (final_path ? O_CREAT | O_TRUNC : 0),
+                                        0600) };
     if (t.fd < 0)
-        return kap_fail(err, KAP_EIO, "failed to create backup file %s: %s", part, strerror(errno));
-    enum kap_status st = kap_client_download(c, "/kapacitor/v1/storage/backup", save_piece, &t, err);
-    if (t.error == 0 && st == KAP_OK && place && fsync(t.fd) != 0)
+        return kap_fail(err, KAP_EIO, "failed to create backup file %s: %s", write_path, strerror(errno));
+    enum kap_status st = kap_client_download(c, "/kapacitor/v1/storage/backup", write_chunk, &t, err);
+    if (t.error == 0 && st == KAP_OK && final_path && fsync(t.fd) != 0)
         t.error = errno;
     if (close(t.fd) != 0 && t.error == 0)
         t.error = errno;
-    if (t.error == 0 && st == KAP_OK && place && rename(part, place) != 0)
+    if (t.error == 0 && st == KAP_OK && final_path && rename(write_path, final_path) != 0)
         t.error = errno;
     if (t.error != 0)
         st = kap_fail(err, KAP_EIO, "failed to save backup: %s", strerror(t.error));
-    if (st != KAP_OK && place)
-        unlink(part);
+    if (st != KAP_OK && final_path)
+        unlink(write_path);
     return st;
 }
 
-static int backup(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_backup(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_incomplete(self, "must provide file path for backup.");
+        return kap_command_missing_argument(self, "must provide file path for backup.");
     if (args[0][0] == '-' && args[0][1])
-        return kap_command_misused(self, "There are no options; a file of such a name is written ./-NAME.");
+        return kap_command_usage_error(self, "There are no options; a file of such a name is written ./-NAME.");
     struct kap_error err;
-    return save(c, args[0], &err) == KAP_OK ? 0 : kap_program_failed(&err);
+    return download_backup(c, args[0], &err) == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 const struct kap_command kap_service_commands[] = {
     { "service-tests", "Test services with their current configuration, one attempt each.",
-      "[-json] SERVICE|PATTERN...", test_flags, service_tests, "<service-tests>" },
+      "[-json] SERVICE|PATTERN...", test_flags, run_service_tests, "<service-tests>" },
     { "backup", "Save all definitions, the open alerts and the audit log.",
-      "FILE\n\nTo restore, stop the server and run: kapacitord restore FILE", NULL, backup, "<files>" },
+      "FILE\n\nTo restore, stop the server and run: kapacitord restore FILE", NULL, run_backup, "<files>" },
     { 0 },
 };

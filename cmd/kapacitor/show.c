@@ -7,38 +7,38 @@ static enum kap_status list_topics(struct kap_client *c, char **patterns, size_t
     json_t *all = json_array();
     for (size_t i = 0; i < KAP_MAX(n, (size_t)1); i++) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
-        json_t *answer = NULL;
+        json_t *response = NULL;
         kap_buf_adds(&path, "/alerts/topics?pattern=");
         kap_client_escape(&path, n > 0 ? patterns[i] : "");
-        const enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &answer, err);
+        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
         if (st != KAP_OK) {
             json_decref(all);
             return st;
         }
-        json_array_extend(all, json_object_get(answer, "topics"));
-        json_decref(answer);
+        json_array_extend(all, json_object_get(response, "topics"));
+        json_decref(response);
     }
     *ret = all;
     return KAP_OK;
 }
 
-static enum kap_status handlers_of(struct kap_client *c, const char *topic, const char *pattern, json_t *all,
-                                   struct kap_error *err)
+static enum kap_status fetch_topic_handlers(struct kap_client *c, const char *topic, const char *pattern, json_t *all,
+                                            struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *answer = NULL;
+    json_t *response = NULL;
     kap_buf_adds(&path, "/alerts/topics/");
     kap_client_escape(&path, topic);
     kap_buf_adds(&path, "/handlers?pattern=");
     kap_client_escape(&path, pattern);
-    KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &answer, err));
-    const json_t *handlers = json_object_get(answer, "handlers");
+    KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &response, err));
+    const json_t *handlers = json_object_get(response, "handlers");
     for (size_t i = 0; i < json_array_size(handlers); i++) {
         json_t *h = json_array_get(handlers, i);
         json_object_set_new(h, "topic", json_string(topic));
         json_array_append(all, h);
     }
-    json_decref(answer);
+    json_decref(response);
     return KAP_OK;
 }
 
@@ -51,7 +51,7 @@ static enum kap_status list_handlers(struct kap_client *c, char **args, size_t n
     for (size_t i = 0; st == KAP_OK && i < json_array_size(topics); i++) {
         const char *topic = json_string_value(json_object_get(json_array_get(topics, i), "id"));
         for (size_t k = 1; st == KAP_OK && topic && k < KAP_MAX(n, (size_t)2); k++)
-            st = handlers_of(c, topic, k < n ? args[k] : "", all, err);
+            st = fetch_topic_handlers(c, topic, k < n ? args[k] : "", all, err);
     }
     json_decref(topics);
     if (st == KAP_OK)
@@ -67,16 +67,16 @@ static enum kap_status list_service_tests(struct kap_client *c, char **patterns,
     json_t *all = json_array();
     for (size_t i = 0; i < KAP_MAX(n, (size_t)1); i++) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
-        json_t *answer = NULL;
+        json_t *response = NULL;
         kap_buf_adds(&path, "/service-tests?pattern=");
         kap_client_escape(&path, n > 0 ? patterns[i] : "");
-        const enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &answer, err);
+        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
         if (st != KAP_OK) {
             json_decref(all);
             return st;
         }
-        json_array_extend(all, json_object_get(answer, "services"));
-        json_decref(answer);
+        json_array_extend(all, json_object_get(response, "services"));
+        json_decref(response);
     }
     *ret = all;
     return KAP_OK;
@@ -84,7 +84,7 @@ static enum kap_status list_service_tests(struct kap_client *c, char **patterns,
 
 static const struct kap_flag list_flags[] = { KAP_JSON_FLAG, { 0 } };
 
-static int list(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_list(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     static const char task_fields[] = "&fields=type&fields=status&fields=executing&fields=dbrps";
     struct kap_error err;
@@ -92,10 +92,10 @@ static int list(struct kap_client *c, const struct kap_command *self, char **arg
     json_t *all = NULL;
     void (*format)(const json_t *, struct kap_buf *) = NULL;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 0)
-        return kap_command_misused(self, "Must specify 'tasks', 'templates', 'recordings', 'replays', 'topics', "
-                                         "'topic-handlers' or 'service-tests'");
+        return kap_command_usage_error(self, "Must specify 'tasks', 'templates', 'recordings', 'replays', 'topics', "
+                                             "'topic-handlers' or 'service-tests'");
     const char *kind = args[0];
     if (strcmp(kind, "tasks") == 0) {
         st = kap_command_list(c, "/tasks", "tasks", args + 1, n - 1, task_fields, &all, &err);
@@ -127,7 +127,7 @@ static int list(struct kap_client *c, const struct kap_command *self, char **arg
                       kind);
     }
     if (st != KAP_OK)
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(all);
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -145,13 +145,13 @@ static const struct kap_flag show_flags[] = {
     { 0 },
 };
 
-static int show(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int show_task(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one task ID");
+        return kap_command_usage_error(self, "Must specify one task ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *task = NULL;
@@ -162,8 +162,8 @@ static int show(struct kap_client *c, const struct kap_command *self, char **arg
         kap_buf_adds(&path, "&replay-id=");
         kap_client_escape(&path, replay_id);
     }
-    if (kap_client_json(c, "GET", path.p, NULL, &task, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &task, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(task);
     kap_format_task(task, &out);
@@ -175,16 +175,16 @@ static int show_template(struct kap_client *c, const struct kap_command *self, c
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one template ID");
+        return kap_command_usage_error(self, "Must specify one template ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *tmpl = NULL;
     kap_buf_adds(&path, "/templates/");
     kap_client_escape(&path, args[0]);
-    if (kap_client_json(c, "GET", path.p, NULL, &tmpl, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &tmpl, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(tmpl);
     kap_format_template(tmpl, &out);
@@ -196,24 +196,24 @@ static int show_topic(struct kap_client *c, const struct kap_command *self, char
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one topic ID");
+        return kap_command_usage_error(self, "Must specify one topic ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *topic = NULL, *events = NULL, *handlers = NULL;
     kap_buf_adds(&path, "/alerts/topics/");
     kap_client_escape(&path, args[0]);
     const size_t length = path.n;
-    enum kap_status st = kap_client_json(c, "GET", path.p, NULL, &topic, &err);
+    enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &topic, &err);
     if (st == KAP_OK) {
         kap_buf_adds(&path, kap_command_json ? "/events" : "/events?details=false");
-        st = kap_client_json(c, "GET", path.p, NULL, &events, &err);
+        st = kap_client_call_json(c, "GET", path.p, NULL, &events, &err);
     }
     if (st == KAP_OK) {
         path.n = length;
         kap_buf_adds(&path, "/handlers");
-        st = kap_client_json(c, "GET", path.p, NULL, &handlers, &err);
+        st = kap_client_call_json(c, "GET", path.p, NULL, &handlers, &err);
     }
     if (st == KAP_OK && kap_command_json) {
         json_object_set(topic, "events", json_object_get(events, "events"));
@@ -225,16 +225,16 @@ static int show_topic(struct kap_client *c, const struct kap_command *self, char
     if (st == KAP_OK && kap_command_json)
         return kap_command_print_json(topic);
     json_decref(topic);
-    return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
+    return st == KAP_OK ? kap_command_print(&out) : kap_program_report_error(&err);
 }
 
 static int show_topic_handler(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 2)
-        return kap_command_misused(self, "Must specify both topic and handler IDs");
+        return kap_command_usage_error(self, "Must specify both topic and handler IDs");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *handler = NULL;
@@ -242,8 +242,8 @@ static int show_topic_handler(struct kap_client *c, const struct kap_command *se
     kap_client_escape(&path, args[0]);
     kap_buf_adds(&path, "/handlers/");
     kap_client_escape(&path, args[1]);
-    if (kap_client_json(c, "GET", path.p, NULL, &handler, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &handler, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(handler);
     kap_format_topic_handler(args[0], handler, &out);
@@ -255,8 +255,8 @@ const struct kap_command kap_show_commands[] = {
     { "list", "List tasks, templates, recordings, replays, topics, topic handlers or service tests.",
       "tasks|templates|recordings|replays|topics|service-tests [ID-OR-PATTERN...] [-json]\n"
       "       kapacitor list topic-handlers [TOPIC [ID-OR-PATTERN...]] [-json]",
-      list_flags, list, "tasks templates recordings replays topics topic-handlers service-tests" },
-    { "show", "Show a task.", "[-replay REPLAY-ID] [-json] TASK-ID", show_flags, show, "<tasks>" },
+      list_flags, run_list, "tasks templates recordings replays topics topic-handlers service-tests" },
+    { "show", "Show a task.", "[-replay REPLAY-ID] [-json] TASK-ID", show_flags, show_task, "<tasks>" },
     { "show-template", "Show a template.", "[-json] TEMPLATE-ID", list_flags, show_template, "<templates>" },
     { "show-topic", "Show a topic with its events.", "[-json] TOPIC", list_flags, show_topic, "<topics>" },
     { "show-topic-handler", "Show a handler of a topic.", "[-json] TOPIC HANDLER-ID", list_flags, show_topic_handler,

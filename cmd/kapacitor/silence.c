@@ -93,7 +93,7 @@ static enum kap_status set_start(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status describe_more(json_t *body, struct kap_error *err)
+static enum kap_status put_matchers_and_timing(json_t *body, struct kap_error *err)
 {
     json_t *matchers = json_array(), *when = json_array();
     json_object_set_new(body, "matchers", matchers);
@@ -113,7 +113,7 @@ static enum kap_status describe_more(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status describe(json_t *body, struct kap_error *err)
+static enum kap_status build_body(json_t *body, struct kap_error *err)
 {
     set_text(body, "id", id);
     set_text(body, "topic", topic);
@@ -131,7 +131,7 @@ static enum kap_status describe(json_t *body, struct kap_error *err)
         KAP_AUTO_FREE char *key = kap_strndup(tags.v[i], (size_t)(equals - tags.v[i]));
         json_object_set_new(patterns, key, json_string(equals + 1));
     }
-    return describe_more(body, err);
+    return put_matchers_and_timing(body, err);
 }
 
 /* --- what a new silence does --- */
@@ -142,7 +142,7 @@ static bool is_filter_key(struct kap_str name)
 }
 
 /* The flags keep their meaning, which differs from that of the same text in a filter. */
-static void warn_of_flag(const char *flag, const char *text, bool is_tag)
+static void warn_about_flag(const char *flag, const char *text, bool is_tag)
 {
     struct kap_matcher m;
     bool is_regex;
@@ -162,12 +162,12 @@ static void warn_of_flag(const char *flag, const char *text, bool is_tag)
 /* Returns the open alerts that it hits; NULL: the server does not say. */
 static json_t *fetch_hits(struct kap_client *c, const json_t *silence)
 {
-    json_t *answer = NULL;
-    (void)kap_client_json(c, "POST", "/alerts/silences?preview=true", silence, &answer, NULL);
-    return answer;
+    json_t *response = NULL;
+    (void)kap_client_call_json(c, "POST", "/alerts/silences?preview=true", silence, &response, NULL);
+    return response;
 }
 
-static void add_term(json_t *silence, const char *prefix, const char *pattern)
+static void add_filter_term(json_t *silence, const char *prefix, const char *pattern)
 {
     if (pattern)
         json_object_set_new(silence, "filter",
@@ -175,54 +175,54 @@ static void add_term(json_t *silence, const char *prefix, const char *pattern)
 }
 
 /* In -event, -topic and -tag, '*' stops at a slash and case matters. */
-static void warn_of_missed(struct kap_client *c, const json_t *silence, json_int_t hits)
+static void warn_about_missed_alerts(struct kap_client *c, const json_t *silence, json_int_t hits)
 {
     json_t *wider = json_deep_copy(silence), *pattern;
     const char *key;
-    add_term(wider, "event=", event);
-    add_term(wider, "topic=", topic);
+    add_filter_term(wider, "event=", event);
+    add_filter_term(wider, "topic=", topic);
     json_object_foreach(json_object_get(silence, "tags"), key, pattern)
     {
         KAP_AUTO_FREE char *prefix = kap_asprintf("tag.%s=", key);
-        add_term(wider, prefix, json_string_value(pattern));
+        add_filter_term(wider, prefix, json_string_value(pattern));
     }
     json_object_del(wider, "event");
     json_object_del(wider, "topic");
     json_object_del(wider, "tags");
-    json_t *answer = fetch_hits(c, wider);
-    if (kap_json_get_int(answer, "hits") > hits)
+    json_t *response = fetch_hits(c, wider);
+    if (kap_json_get_int(response, "hits") > hits)
         fprintf(stderr, "warning: in flags, * stops at a / and case matters; the filter%s hits %lld more\n",
-                kap_json_get_cstr(wider, "filter"), kap_json_get_int(answer, "hits") - hits);
-    json_decref(answer);
+                kap_json_get_cstr(wider, "filter"), kap_json_get_int(response, "hits") - hits);
+    json_decref(response);
     json_decref(wider);
 }
 
 static void print_hits(struct kap_client *c, const json_t *silence)
 {
-    enum { SHOWN = 20 };
+    enum { MAX_SHOWN = 20 };
     static const struct kap_text_column columns[] = { { .title = "Topic" }, { .title = "ID" } };
-    json_t *answer = fetch_hits(c, silence);
-    if (!answer)
+    json_t *response = fetch_hits(c, silence);
+    if (!response)
         return;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    const json_int_t hits = kap_json_get_int(answer, "hits");
-    const json_t *alerts = json_object_get(answer, "events");
+    const json_int_t hits = kap_json_get_int(response, "hits");
+    const json_t *alerts = json_object_get(response, "events");
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN; i++)
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(json_array_get(alerts, i), "topic"),
-                                                     kap_json_get_cstr(json_array_get(alerts, i), "id") });
+    for (size_t i = 0; i < json_array_size(alerts) && i < MAX_SHOWN; i++)
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(json_array_get(alerts, i), "topic"),
+                                                         kap_json_get_cstr(json_array_get(alerts, i), "id") });
     kap_buf_addf(&out, "It matches %lld of %lld open alerts%s\n", hits,
-                 hits + kap_json_get_int(answer, "loud") + kap_json_get_int(answer, "others"),
-                 hits > SHOWN ? ", among them:"
-                 : hits       ? ":"
-                              : ".");
+                 hits + kap_json_get_int(response, "loud") + kap_json_get_int(response, "others"),
+                 hits > MAX_SHOWN ? ", among them:"
+                 : hits           ? ":"
+                                  : ".");
     if (hits)
         kap_text_table_print(t, &out);
     fputs(out.p, stderr);
     if (event || topic || tags.n)
-        warn_of_missed(c, silence, hits);
+        warn_about_missed_alerts(c, silence, hits);
     kap_text_table_free(t);
-    json_decref(answer);
+    json_decref(response);
 }
 
 static void write_windows(const json_t *silence, struct kap_buf *out)
@@ -253,39 +253,39 @@ static void print_effect(struct kap_client *c, const json_t *silence)
             until_ok ? " or its alerts are OK" : "", hours.n ? ", " : "", kap_buf_str(&hours).p);
     print_hits(c, silence);
     for (size_t i = 0; i < tags.n; i++)
-        warn_of_flag("-tag", tags.v[i], true);
+        warn_about_flag("-tag", tags.v[i], true);
     for (size_t i = 0; i < labels.n; i++)
-        warn_of_flag("-match", labels.v[i], false);
+        warn_about_flag("-match", labels.v[i], false);
 }
 
 /* --- the commands --- */
 
-static int add(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int add_silence(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
     struct kap_error err;
-    size_t duration = n; /* the last word without an operator */
+    size_t duration_index = n; /* the last word without an operator */
     for (size_t i = 0; i < n; i++)
-        duration = strpbrk(args[i], "=~") ? duration : i;
-    if (duration == n && !until_ok && !windows.n)
-        return kap_command_misused(self, "Must say for how long: 30m, 2h, 1d; or -until-ok, or in which windows");
+        duration_index = strpbrk(args[i], "=~") ? duration_index : i;
+    if (duration_index == n && !until_ok && !windows.n)
+        return kap_command_usage_error(self, "Must say for how long: 30m, 2h, 1d; or -until-ok, or in which windows");
     for (size_t i = 0; i < n; i++)
-        if (i != duration)
+        if (i != duration_index)
             kap_buf_addf(&filter, "%s ", args[i]);
-    json_t *body = json_object(), *answer = NULL;
-    set_text(body, "duration", duration < n ? args[duration] : NULL);
+    json_t *body = json_object(), *response = NULL;
+    set_text(body, "duration", duration_index < n ? args[duration_index] : NULL);
     if (filter.n)
         json_object_set_new(body, "filter", kap_json_tree_str(kap_buf_str(&filter)));
-    enum kap_status st = describe(body, &err);
+    enum kap_status st = build_body(body, &err);
     if (st == KAP_OK)
-        st = kap_client_json(c, "POST", "/alerts/silences", body, &answer, &err);
+        st = kap_client_call_json(c, "POST", "/alerts/silences", body, &response, &err);
     json_decref(body);
     if (st != KAP_OK)
-        return kap_program_failed(&err);
-    kap_buf_addf(&out, "%s\n", kap_json_get_cstr(answer, "id"));
-    const int code = kap_command_json ? kap_command_print_json(json_incref(answer)) : kap_command_print(&out);
-    print_effect(c, answer);
-    json_decref(answer);
+        return kap_program_report_error(&err);
+    kap_buf_addf(&out, "%s\n", kap_json_get_cstr(response, "id"));
+    const int code = kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out);
+    print_effect(c, response);
+    json_decref(response);
     return code;
 }
 
@@ -297,7 +297,7 @@ static void add_text(struct kap_buf *b, const json_t *silence, const char *key)
 }
 
 /* "topic=cpu tags.host=web* level=CRITICAL" */
-static void what(struct kap_buf *b, json_t *silence)
+static void describe_matching(struct kap_buf *b, json_t *silence)
 {
     const char *key;
     json_t *value;
@@ -330,7 +330,7 @@ static void what(struct kap_buf *b, json_t *silence)
         kap_buf_addf(b, " and %zu more", json_array_size(alerts) - 1);
 }
 
-static int list(struct kap_client *c)
+static int list_silences(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },      { "Expires", 0, false, false }, { "Matches", 0, false, false },
@@ -338,21 +338,21 @@ static int list(struct kap_client *c)
         { "Author", 0, false, false },
     };
     struct kap_error err;
-    json_t *answer = NULL, *silence;
+    json_t *response = NULL, *silence;
     size_t i;
-    if (kap_client_json(c, "GET", "/alerts/silences", NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", "/alerts/silences", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     if (kap_command_json) {
-        json_t *all = json_incref(json_object_get(answer, "silences"));
-        json_decref(answer);
+        json_t *all = json_incref(json_object_get(response, "silences"));
+        json_decref(response);
         return kap_command_print_json(all);
     }
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(json_object_get(answer, "silences"), i, silence)
+    json_array_foreach(json_object_get(response, "silences"), i, silence)
     {
         KAP_AUTO_BUF struct kap_buf matches = { 0 }, start = { 0 }, end = { 0 }, hours = { 0 };
         write_windows(silence, &hours);
-        what(&matches, silence);
+        describe_matching(&matches, silence);
         const char *why = json_string_value(json_object_get(silence, "comment"));
         const char *expires = json_string_value(json_object_get(silence, "expires"));
         const char *const cells[] = { json_string_value(json_object_get(silence, "id")),
@@ -364,12 +364,12 @@ static int list(struct kap_client *c)
                                       get_start(silence, &start),
                                       kap_buf_str(&hours).p,
                                       kap_json_get_cstr(silence, "author") };
-        kap_text_table_row(t, cells);
+        kap_text_table_add_row(t, cells);
     }
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
@@ -377,35 +377,35 @@ static int remove_silences(struct kap_client *c, const struct kap_command *self,
 {
     struct kap_error err;
     if (n == 0)
-        return kap_command_misused(self, "Must name a silence");
+        return kap_command_usage_error(self, "Must name a silence");
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         kap_buf_adds(&path, "/alerts/silences/");
         kap_client_escape(&path, args[i]);
-        if (kap_client_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
-            return kap_program_failed(&err);
+        if (kap_client_call_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
+            return kap_program_report_error(&err);
     }
     return 0;
 }
 
-static int silence(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_silence(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n > 0 && strcmp(args[0], "add") == 0)
-        return add(c, self, args + 1, n - 1);
+        return add_silence(c, self, args + 1, n - 1);
     if (n == 1 && strcmp(args[0], "list") == 0)
-        return list(c);
+        return list_silences(c);
     if (n > 0 && strcmp(args[0], "remove") == 0)
         return remove_silences(c, self, args + 1, n - 1);
-    return kap_command_misused(self, "Must specify 'add', 'list' or 'remove'");
+    return kap_command_usage_error(self, "Must specify 'add', 'list' or 'remove'");
 }
 
 const struct kap_command kap_silence_commands[] = {
     { "silence", "Add, list and remove silences, which mute matching alerts.",
       "add [options] [FILTER...] [DURATION]\n       kapacitor silence list\n       kapacitor silence remove ID...\n\n"
       "       kapacitor silence add -comment deploy topic=cpu 'host=web*' 2h",
-      flags, silence, "add list remove" },
+      flags, run_silence, "add list remove" },
     { 0 },
 };

@@ -4,27 +4,27 @@
 
 #include <stdio.h>
 
-#define PAGE 100
+#define PAGE_LIMIT 100
 #define MAX_OBJECTS 1000000
 
-static enum kap_status one_page(struct kap_client *c, const char *path, const char *member, const char *pattern,
-                                size_t offset, const char *query, json_t *all, size_t *ret_n, struct kap_error *err)
+static enum kap_status fetch_page(struct kap_client *c, const char *path, const char *list_key, const char *pattern,
+                                  size_t offset, const char *query, json_t *all, size_t *ret_n, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
-    json_t *answer = NULL;
+    json_t *response = NULL;
     kap_buf_addf(&url, "%s?pattern=", path);
     kap_client_escape(&url, pattern);
-    kap_buf_addf(&url, "&offset=%zu&limit=%d%s", offset, PAGE, query);
-    KAP_TRY(kap_client_json(c, "GET", url.p, NULL, &answer, err));
-    json_t *page = json_object_get(answer, member);
+    kap_buf_addf(&url, "&offset=%zu&limit=%d%s", offset, PAGE_LIMIT, query);
+    KAP_TRY(kap_client_call_json(c, "GET", url.p, NULL, &response, err));
+    json_t *page = json_object_get(response, list_key);
     *ret_n = json_array_size(page);
     json_array_extend(all, page);
-    json_decref(answer);
+    json_decref(response);
     return KAP_OK;
 }
 
-enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *member, char **patterns, size_t n,
-                                 const char *query, json_t **ret, struct kap_error *err)
+enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *list_key, char **patterns,
+                                 size_t n, const char *query, json_t **ret, struct kap_error *err)
 {
     static char no_pattern[] = "";
     static char *everything[] = { no_pattern };
@@ -34,9 +34,9 @@ enum kap_status kap_command_list(struct kap_client *c, const char *path, const c
         n = 1;
     }
     for (size_t i = 0; i < n; i++) {
-        size_t got = PAGE;
-        for (size_t offset = 0; got == PAGE && offset < MAX_OBJECTS; offset += PAGE) {
-            const enum kap_status st = one_page(c, path, member, patterns[i], offset, query, all, &got, err);
+        size_t got = PAGE_LIMIT;
+        for (size_t offset = 0; got == PAGE_LIMIT && offset < MAX_OBJECTS; offset += PAGE_LIMIT) {
+            const enum kap_status st = fetch_page(c, path, list_key, patterns[i], offset, query, all, &got, err);
             if (st != KAP_OK) {
                 json_decref(all);
                 return st;
@@ -59,14 +59,14 @@ static enum kap_status delete_each(struct kap_client *c, const char *list, const
             continue;
         kap_buf_addf(&path, "%s/", list);
         kap_client_escape(&path, id);
-        if (kap_client_json(c, "DELETE", path.p, NULL, NULL, err) != KAP_OK)
+        if (kap_client_call_json(c, "DELETE", path.p, NULL, NULL, err) != KAP_OK)
             return kap_wrap(err, "%s %s", doing, id);
     }
     return KAP_OK;
 }
 
 /* A pattern may fit nothing, a name is meant to be there. */
-static enum kap_status find_named(struct kap_client *c, char *name, struct kap_error *err)
+static enum kap_status require_task(struct kap_client *c, char *name, struct kap_error *err)
 {
     static char all[] = "*";
     json_t *found;
@@ -75,9 +75,9 @@ static enum kap_status find_named(struct kap_client *c, char *name, struct kap_e
     if (strpbrk(name, "*?["))
         return KAP_OK;
     KAP_TRY(kap_command_list(c, "/tasks", "tasks", &name, 1, "&fields=link", &found, err));
-    const size_t there = json_array_size(found);
+    const size_t nfound = json_array_size(found);
     json_decref(found);
-    if (there > 0)
+    if (nfound > 0)
         return KAP_OK;
     KAP_TRY(kap_command_list(c, "/tasks", "tasks", (char *[]){ all }, 1, "&fields=link", &found, err));
     for (size_t i = 0; i < json_array_size(found) && n < (int)KAP_COUNT(names); i++) {
@@ -98,7 +98,7 @@ static enum kap_status set_status(struct kap_client *c, const char *path, const 
     json_t *body = json_pack("{s:s}", "status", status);
     if (reload)
         json_object_set_new(body, "reload", json_true());
-    const enum kap_status st = kap_client_json(c, "PATCH", path, body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, "PATCH", path, body, NULL, err);
     json_decref(body);
     return st;
 }
@@ -106,13 +106,13 @@ static enum kap_status set_status(struct kap_client *c, const char *path, const 
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err)
 {
     KAP_AUTO_FREE char *versions = kap_asprintf("%s/versions", path);
-    if (kap_client_json(c, "GET", versions, NULL, NULL, err) != KAP_ENOTFOUND)
+    if (kap_client_call_json(c, "GET", versions, NULL, NULL, err) != KAP_ENOTFOUND)
         return KAP_OK;
     KAP_TRY(set_status(c, path, "disabled", true, err));
     return set_status(c, path, "enabled", false, err);
 }
 
-static enum kap_status change_one(struct kap_client *c, const char *verb, const char *id, struct kap_error *err)
+static enum kap_status change_task(struct kap_client *c, const char *verb, const char *id, struct kap_error *err)
 {
     const bool disables = strcmp(verb, "disable") == 0, reloads = strcmp(verb, "reload") == 0;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -124,24 +124,24 @@ static enum kap_status change_one(struct kap_client *c, const char *verb, const 
     return KAP_OK;
 }
 
-static int change(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int change_tasks(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     enum kap_status st = KAP_OK;
     json_t *all = NULL;
     if (n == 0)
-        return kap_command_misused(self, "Must pass at least one task ID");
+        return kap_command_usage_error(self, "Must pass at least one task ID");
     for (size_t i = 0; i < n && st == KAP_OK; i++)
-        st = find_named(c, args[i], &err);
+        st = require_task(c, args[i], &err);
     if (st == KAP_OK)
         st = kap_command_list(c, "/tasks", "tasks", args, n, "&fields=link", &all, &err);
     for (size_t i = 0; i < json_array_size(all) && st == KAP_OK; i++) {
         const char *id = json_string_value(json_object_get(json_array_get(all, i), "id"));
         if (id && id[0])
-            st = change_one(c, self->name, id, &err);
+            st = change_task(c, self->name, id, &err);
     }
     json_decref(all);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 /* --- delete --- */
@@ -153,13 +153,13 @@ static void warn_if_none(const json_t *found, const char *what, const char *patt
         fprintf(stderr, "warning: there is no %s \"%s\"\n", what, pattern);
 }
 
-static enum kap_status delete_listed(struct kap_client *c, const char *path, const char *member, char **patterns,
-                                     size_t n, const char *query, const char *what, struct kap_error *err)
+static enum kap_status delete_paged(struct kap_client *c, const char *path, const char *list_key, char **patterns,
+                                    size_t n, const char *query, const char *what, struct kap_error *err)
 {
     KAP_AUTO_FREE char *doing = kap_asprintf("deleting %s", what);
     for (size_t i = 0; i < n; i++) {
         json_t *all;
-        KAP_TRY(kap_command_list(c, path, member, &patterns[i], 1, query, &all, err));
+        KAP_TRY(kap_command_list(c, path, list_key, &patterns[i], 1, query, &all, err));
         warn_if_none(all, what, patterns[i]);
         const enum kap_status st = delete_each(c, path, all, doing, err);
         json_decref(all);
@@ -169,19 +169,19 @@ static enum kap_status delete_listed(struct kap_client *c, const char *path, con
 }
 
 /* Topics and their handlers come without pages. */
-static enum kap_status delete_unpaged(struct kap_client *c, const char *path, const char *member, char **patterns,
+static enum kap_status delete_unpaged(struct kap_client *c, const char *path, const char *list_key, char **patterns,
                                       size_t n, const char *what, struct kap_error *err)
 {
     KAP_AUTO_FREE char *doing = kap_asprintf("deleting %s", what);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf url = { 0 };
-        json_t *answer = NULL;
+        json_t *response = NULL;
         kap_buf_addf(&url, "%s?pattern=", path);
         kap_client_escape(&url, patterns[i]);
-        KAP_TRY(kap_client_json(c, "GET", url.p, NULL, &answer, err));
-        warn_if_none(json_object_get(answer, member), what, patterns[i]);
-        const enum kap_status st = delete_each(c, path, json_object_get(answer, member), doing, err);
-        json_decref(answer);
+        KAP_TRY(kap_client_call_json(c, "GET", url.p, NULL, &response, err));
+        warn_if_none(json_object_get(response, list_key), what, patterns[i]);
+        const enum kap_status st = delete_each(c, path, json_object_get(response, list_key), doing, err);
+        json_decref(response);
         KAP_TRY(st);
     }
     return KAP_OK;
@@ -192,20 +192,20 @@ static int delete_objects(struct kap_client *c, const struct kap_command *self, 
     struct kap_error err;
     enum kap_status st;
     if (n < 2)
-        return kap_command_misused(self, "Must pass at least one ID");
+        return kap_command_usage_error(self, "Must pass at least one ID");
     const char *kind = args[0];
     if (strcmp(kind, "tasks") == 0)
-        st = delete_listed(c, "/tasks", "tasks", args + 1, n - 1, "&fields=link", "task", &err);
+        st = delete_paged(c, "/tasks", "tasks", args + 1, n - 1, "&fields=link", "task", &err);
     else if (strcmp(kind, "templates") == 0)
-        st = delete_listed(c, "/templates", "templates", args + 1, n - 1, "&fields=link", "template", &err);
+        st = delete_paged(c, "/templates", "templates", args + 1, n - 1, "&fields=link", "template", &err);
     else if (strcmp(kind, "recordings") == 0)
-        st = delete_listed(c, "/recordings", "recordings", args + 1, n - 1, "&fields=link", "recording", &err);
+        st = delete_paged(c, "/recordings", "recordings", args + 1, n - 1, "&fields=link", "recording", &err);
     else if (strcmp(kind, "replays") == 0)
-        st = delete_listed(c, "/replays", "replays", args + 1, n - 1, "&fields=link", "replay", &err);
+        st = delete_paged(c, "/replays", "replays", args + 1, n - 1, "&fields=link", "replay", &err);
     else if (strcmp(kind, "topics") == 0)
         st = delete_unpaged(c, "/alerts/topics", "topics", args + 1, n - 1, "topic", &err);
     else if (strcmp(kind, "topic-handlers") == 0 && n < 3)
-        return kap_command_misused(self, "Must pass a topic and at least one ID");
+        return kap_command_usage_error(self, "Must pass a topic and at least one ID");
     else if (strcmp(kind, "topic-handlers") == 0) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         kap_buf_adds(&path, "/alerts/topics/");
@@ -217,13 +217,14 @@ static int delete_objects(struct kap_client *c, const struct kap_command *self, 
                       "cannot delete '%s' did you mean 'tasks', 'templates', 'recordings', 'replays', 'topics' or "
                       "'topic-handlers'?",
                       kind);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-const struct kap_command kap_change_commands[] = {
-    { "enable", "Enable tasks and start them on live data.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
-    { "disable", "Disable tasks: they stop running.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
-    { "reload", "Restart tasks with their current definition.", "TASK-ID-OR-PATTERN...", NULL, change, "<tasks>" },
+const struct kap_command kap_task_commands[] = {
+    { "enable", "Enable tasks and start them on live data.", "TASK-ID-OR-PATTERN...", NULL, change_tasks, "<tasks>" },
+    { "disable", "Disable tasks: they stop running.", "TASK-ID-OR-PATTERN...", NULL, change_tasks, "<tasks>" },
+    { "reload", "Restart tasks with their current definition.", "TASK-ID-OR-PATTERN...", NULL, change_tasks,
+      "<tasks>" },
     { "delete", "Delete tasks, templates, recordings, replays, topics or topic handlers.",
       "tasks|templates|recordings|replays|topics ID-OR-PATTERN...\n       kapacitor delete topic-handlers TOPIC "
       "ID-OR-PATTERN...",

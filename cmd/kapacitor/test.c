@@ -16,7 +16,7 @@
 
 #define FILES_MAX 10000
 
-static struct kap_task_test_options given;
+static struct kap_task_test_options options;
 static const char *config_path; /* NULL: there are no UDFs */
 
 struct paths {
@@ -30,13 +30,13 @@ static void add_path(struct paths *p, char *path)
     p->v[p->n++] = path;
 }
 
-static bool is_test(const char *name)
+static bool is_test_file(const char *name)
 {
     const struct kap_str s = kap_str(name);
     return kap_str_has_extension(s, ".test.yaml") || kap_str_has_extension(s, ".test.yml");
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_paths(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
@@ -54,12 +54,12 @@ static enum kap_status add_folder(struct paths *p, const char *folder, int depth
             add_path(&found, kap_asprintf("%s/%s", folder, e->d_name));
     closedir(dir);
     if (found.n)
-        qsort(found.v, found.n, sizeof *found.v, by_name);
+        qsort(found.v, found.n, sizeof *found.v, compare_paths);
     for (size_t i = 0; i < found.n; i++) {
         struct stat s;
         if (st == KAP_OK && depth > 0 && stat(found.v[i], &s) == 0 && S_ISDIR(s.st_mode))
             st = add_folder(p, found.v[i], depth - 1, err);
-        if (is_test(found.v[i]))
+        if (is_test_file(found.v[i]))
             add_path(p, KAP_STEAL(found.v[i]));
         kap_free(found.v[i]);
     }
@@ -87,13 +87,13 @@ static const char *plural(size_t n)
 }
 
 /* False: the file cannot be tried. */
-static bool try_file(const char *path, struct kap_task_test_result *total)
+static bool run_test_file(const char *path, struct kap_task_test_result *total)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_task_test_result r = { 0 };
     struct kap_error err;
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    const enum kap_status st = kap_task_test_file(path, &given, &out, &r, &err);
+    const enum kap_status st = kap_task_test_run_file(path, &options, &out, &r, &err);
     fputs(kap_buf_str(&out).p, stdout);
     fflush(stdout);
     total->passed += r.passed;
@@ -108,13 +108,13 @@ static bool try_file(const char *path, struct kap_task_test_result *total)
 }
 
 /* The last lines, and the exit code. */
-static int sum_up(const struct kap_task_test_result *total, size_t broken)
+static int print_summary(const struct kap_task_test_result *total, size_t broken)
 {
     const size_t cases = total->failed + total->passed;
     if (total->updated)
         printf("%zu expectation%s written anew\n", total->updated, plural(total->updated));
     if (cases == 0 && broken == 0) {
-        fprintf(stderr, "Error: no case has a name like %s\n", given.run);
+        fprintf(stderr, "Error: no case has a name like %s\n", options.run);
         return 1;
     }
     if (total->failed)
@@ -129,48 +129,48 @@ static enum kap_status open_udfs(struct kap_config **config, struct kap_udfs **r
     const struct kap_config_args args = { .path = config_path,
                                           .handlers = kap_handler_types,
                                           .sections = kap_daemon_sections };
-    given.registry = &kap_daemon_registry;
+    options.registry = &kap_daemon_registry;
     if (!config_path)
         return KAP_OK;
     KAP_TRY(kap_config_load(&args, config, err));
     KAP_TRY(kap_udfs_new(*config, NULL, ret, err));
-    given.registry = kap_udfs_registry(*ret);
+    options.registry = kap_udfs_registry(*ret);
     return KAP_OK;
 }
 
-static int test(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_tests(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct paths paths = { 0 };
     struct kap_task_test_result total = { 0 };
     struct kap_error err;
     size_t used, broken = 0;
     if (kap_flags_parse(self->flags, args, n, &used, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (used == n)
-        return kap_command_misused(self, "Must provide at least one file or folder.");
-    given.color = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
+        return kap_command_usage_error(self, "Must provide at least one file or folder.");
+    options.color = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
     struct kap_config *config = NULL;
     struct kap_udfs *udfs = NULL;
     enum kap_status st = open_udfs(&config, &udfs, &err);
     if (st == KAP_OK)
         st = find_files(args + used, n - used, &paths, &err);
     for (size_t i = 0; st == KAP_OK && i < paths.n; i++)
-        broken += !try_file(paths.v[i], &total);
+        broken += !run_test_file(paths.v[i], &total);
     for (size_t i = 0; i < paths.n; i++)
         kap_free(paths.v[i]);
     kap_free(paths.v);
     kap_udfs_free(udfs);
     kap_config_free(config);
-    return st == KAP_OK ? sum_up(&total, broken) : kap_program_failed(&err);
+    return st == KAP_OK ? print_summary(&total, broken) : kap_program_report_error(&err);
 }
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &config_path,
       "A kapacitor.conf: the scripts may use its UDFs, and get its defaults of [task]." },
-    { KAP_FLAG_STRING, "run", &given.run, "Only the cases whose names match this pattern (shell style)." },
-    { KAP_FLAG_BOOL, "show", &given.show, "Print the results of each case, in the form of 'expect'." },
-    { KAP_FLAG_BOOL, "update", &given.update, "Replace the expectations in the files by the results." },
-    { KAP_FLAG_BOOL, "v", &given.verbose, "Also list the cases that pass." },
+    { KAP_FLAG_STRING, "run", &options.run, "Only the cases whose names match this pattern (shell style)." },
+    { KAP_FLAG_BOOL, "show", &options.show, "Print the results of each case, in the form of 'expect'." },
+    { KAP_FLAG_BOOL, "update", &options.update, "Replace the expectations in the files by the results." },
+    { KAP_FLAG_BOOL, "v", &options.verbose, "Also list the cases that pass." },
     { 0 },
 };
 
@@ -178,6 +178,6 @@ const struct kap_command kap_test_commands[] = {
     { "test",
       "Run tasks on sample data and compare the results with the expected ones, without a server. The exit code is "
       "1 when there are differences.",
-      "[options] FILE.test.yaml|FOLDER..", flags, test, "<files>" },
+      "[options] FILE.test.yaml|FOLDER..", flags, run_tests, "<files>" },
     { 0 },
 };

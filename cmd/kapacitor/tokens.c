@@ -10,13 +10,13 @@
 static struct {
     struct kap_flag_list permissions;
     const char *user, *duration;
-} given;
+} options;
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "for", &given.duration, "add: how long the token is valid. Default: 90d." },
-    { KAP_FLAG_LIST, "permission", &given.permissions,
+    { KAP_FLAG_STRING, "for", &options.duration, "add: how long the token is valid. Default: 90d." },
+    { KAP_FLAG_LIST, "permission", &options.permissions,
       "add: limit the token to this permission; may be given several times. Default: all of its user." },
-    { KAP_FLAG_STRING, "user", &given.user, "For admins: the user whose tokens are meant." },
+    { KAP_FLAG_STRING, "user", &options.user, "For admins: the user whose tokens are meant." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -25,16 +25,16 @@ static int add_token(struct kap_client *c, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *token = NULL, *permissions = given.permissions.n ? json_array() : NULL;
-    for (size_t i = 0; i < given.permissions.n; i++)
-        json_array_append_new(permissions, json_string(given.permissions.v[i]));
-    json_t *body = json_pack("{s:s, s:s*, s:s*, s:o*}", "name", name, "user", given.user, "duration", given.duration,
-                             "permissions", permissions);
-    const enum kap_status st = body ? kap_client_json(c, "POST", "/tokens", body, &token, &err)
+    json_t *token = NULL, *permissions = options.permissions.n ? json_array() : NULL;
+    for (size_t i = 0; i < options.permissions.n; i++)
+        json_array_append_new(permissions, json_string(options.permissions.v[i]));
+    json_t *body = json_pack("{s:s, s:s*, s:s*, s:o*}", "name", name, "user", options.user, "duration",
+                             options.duration, "permissions", permissions);
+    const enum kap_status st = body ? kap_client_call_json(c, "POST", "/tokens", body, &token, &err)
                                     : kap_fail(&err, KAP_EINVAL, "an argument is not valid UTF-8");
     json_decref(body);
     if (st != KAP_OK)
-        return kap_program_failed(&err);
+        return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(token);
     fprintf(stderr, "The token is shown only now, and expires at %s. The clients read it from KAPACITOR_TOKEN.\n",
@@ -50,9 +50,9 @@ static void write_path(const char *name, struct kap_buf *path)
     kap_buf_adds(path, name ? "/tokens/" : "/tokens");
     if (name)
         kap_client_escape(path, name);
-    if (given.user) {
+    if (options.user) {
         kap_buf_adds(path, "?user=");
-        kap_client_escape(path, given.user);
+        kap_client_escape(path, options.user);
     }
 }
 
@@ -68,7 +68,7 @@ static void add_row(struct kap_text_table *table, const json_t *token)
         json_is_true(json_object_get(token, "expired")) ? "expired" : kap_json_get_cstr(token, "expires"),
         json_is_true(json_object_get(token, "admin")) ? "admin" : kap_buf_str(&permissions).p,
     };
-    kap_text_table_row(table, cells);
+    kap_text_table_add_row(table, cells);
 }
 
 static int list_tokens(struct kap_client *c)
@@ -78,8 +78,8 @@ static int list_tokens(struct kap_client *c)
     struct kap_error err;
     json_t *response;
     write_path(NULL, &path);
-    if (kap_client_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     json_t *tokens = json_incref(json_object_get(response, "tokens"));
     json_decref(response);
     if (kap_command_json)
@@ -101,8 +101,8 @@ static int revoke_tokens(struct kap_client *c, char **names, size_t n)
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         struct kap_error err;
         write_path(names[i], &path);
-        if (kap_client_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
-            code = kap_program_failed(&err);
+        if (kap_client_call_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
+            code = kap_program_report_error(&err);
     }
     return code;
 }
@@ -111,14 +111,14 @@ static int run_command(struct kap_client *c, const struct kap_command *self, cha
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_tokens(c);
     if (n == 2 && strcmp(args[0], "add") == 0)
         return add_token(c, args[1]);
     if (n > 1 && strcmp(args[0], "revoke") == 0)
         return revoke_tokens(c, args + 1, n - 1);
-    return kap_command_misused(self, "Must specify 'list', or 'add' or 'revoke' with a name");
+    return kap_command_usage_error(self, "Must specify 'list', or 'add' or 'revoke' with a name");
 }
 
 const struct kap_command kap_token_commands[] = {

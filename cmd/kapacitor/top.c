@@ -12,15 +12,15 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-static enum kap_status look(struct kap_client *c, char **patterns, size_t n, json_t **ret, int64_t *at_ns,
-                            struct kap_error *err)
+static enum kap_status sample_costs(struct kap_client *c, char **patterns, size_t n, json_t **ret, int64_t *at_ns,
+                                    struct kap_error *err)
 {
     const enum kap_status st = kap_command_list(c, "/tasks", "tasks", patterns, n, "&fields=cost", ret, err);
     *at_ns = kap_clock_mono(&kap_clock_system);
     return st;
 }
 
-static void rest(int64_t ns)
+static void sleep_for(int64_t ns)
 {
     struct timespec left = { .tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000 };
     while (nanosleep(&left, &left) != 0)
@@ -33,8 +33,8 @@ static enum kap_status show_round(struct kap_client *c, char **args, size_t n, i
 {
     json_t *now = NULL;
     int64_t now_ns;
-    rest(wait_ns);
-    KAP_TRY(look(c, args, n, &now, &now_ns, err));
+    sleep_for(wait_ns);
+    KAP_TRY(sample_costs(c, args, n, &now, &now_ns, err));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_format_top(*before, now, (double)(now_ns - *at_ns) / 1e9, &out);
     json_decref(*before);
@@ -44,27 +44,27 @@ static enum kap_status show_round(struct kap_client *c, char **args, size_t n, i
     return KAP_OK;
 }
 
-static int top(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_top(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     int64_t wait_ns = INT64_C(2000000000), count = 1;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (interval && (kap_duration_parse_go(kap_str(interval), &wait_ns, NULL) != KAP_OK || wait_ns <= 0))
-        return kap_command_misused(self, "-interval is a duration such as 10s");
+        return kap_command_usage_error(self, "-interval is a duration such as 10s");
     if (rounds && (!kap_str_to_i64(kap_str(rounds), &count) || count < 0))
-        return kap_command_misused(self, "-rounds is a number");
+        return kap_command_usage_error(self, "-rounds is a number");
     json_t *before = NULL;
     int64_t at_ns;
-    enum kap_status st = look(c, args, n, &before, &at_ns, &err);
+    enum kap_status st = sample_costs(c, args, n, &before, &at_ns, &err);
     for (int64_t i = 0; st == KAP_OK && (count == 0 || i < count); i++)
         st = show_round(c, args, n, wait_ns, &before, &at_ns, &err);
     json_decref(before);
-    return st == KAP_OK ? 0 : kap_program_failed(&err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 const struct kap_command kap_top_commands[] = {
     { "top", "Show the processor time and memory of tasks, the most expensive first.",
-      "[-interval DURATION] [-rounds N] [TASK-ID-OR-PATTERN...]", flags, top, "<tasks>" },
+      "[-interval DURATION] [-rounds N] [TASK-ID-OR-PATTERN...]", flags, run_top, "<tasks>" },
     { 0 },
 };

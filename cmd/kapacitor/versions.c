@@ -7,7 +7,7 @@
 
 static struct {
     const char *script, *restore, *note;
-} given;
+} options;
 
 /* "2026-12-22 10:04" in UTC; the seconds would not help. */
 static void add_time(struct kap_buf *out, const char *time)
@@ -17,15 +17,15 @@ static void add_time(struct kap_buf *out, const char *time)
         kap_time_format(out, time_ns, KAP_STR("2006-01-02 15:04"));
 }
 
-static int print_list(json_t *answer)
+static int print_list(json_t *response)
 {
     static const struct kap_text_column columns[] = { { "Version", 8, false, false },
                                                       { "Since (UTC)", 17, false, false },
                                                       { "Who", 3, false, false },
                                                       { "Why", 0, false, false } };
     if (kap_command_json)
-        return kap_command_print_json(answer);
-    const json_t *versions = json_object_get(answer, "versions");
+        return kap_command_print_json(response);
+    const json_t *versions = json_object_get(response, "versions");
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     for (size_t i = 0; i < json_array_size(versions); i++) {
@@ -36,12 +36,12 @@ static int print_list(json_t *answer)
         add_time(&time, kap_json_get_cstr(v, "time"));
         const char *who = *kap_json_get_cstr(v, "user") ? kap_json_get_cstr(v, "user")
                                                         : kap_json_get_cstr(v, "program");
-        kap_text_table_row(t,
-                           (const char *const[]){ number.p, kap_buf_str(&time).p, who, kap_json_get_cstr(v, "note") });
+        kap_text_table_add_row(
+            t, (const char *const[]){ number.p, kap_buf_str(&time).p, who, kap_json_get_cstr(v, "note") });
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_decref(answer);
+    json_decref(response);
     return kap_command_print(&out);
 }
 
@@ -57,56 +57,56 @@ static int print_script(json_t *version)
     return kap_command_print(&out);
 }
 
-static enum kap_status restore(struct kap_client *c, const char *path, struct kap_error *err)
+static enum kap_status restore_version(struct kap_client *c, const char *path, struct kap_error *err)
 {
     char *end;
-    const long number = strtol(given.restore, &end, 10);
+    const long number = strtol(options.restore, &end, 10);
     if (*end || number <= 0)
-        return kap_fail(err, KAP_EINVAL, "-restore wants the number of a version, not \"%s\"", given.restore);
+        return kap_fail(err, KAP_EINVAL, "-restore wants the number of a version, not \"%s\"", options.restore);
     json_t *body = json_pack("{s:I, s:b, s:s}", "restore-version", (json_int_t)number, "reload", 1, "note",
-                             given.note ? given.note : "");
-    if (!given.note)
+                             options.note ? options.note : "");
+    if (!options.note)
         json_object_set_new(body, "note", json_sprintf("version %ld again", number));
-    const enum kap_status st = kap_client_json(c, "PATCH", path, body, NULL, err);
+    const enum kap_status st = kap_client_call_json(c, "PATCH", path, body, NULL, err);
     json_decref(body);
     return st;
 }
 
-static int versions(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int run_versions(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
-    json_t *answer = NULL;
+    json_t *response = NULL;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_misused(self, err.msg);
+        return kap_command_usage_error(self, err.msg);
     if (n != 1)
-        return kap_command_misused(self, "Must specify one task ID");
-    if (given.note && !given.restore)
-        return kap_command_misused(self, "-note goes with -restore.");
+        return kap_command_usage_error(self, "Must specify one task ID");
+    if (options.note && !options.restore)
+        return kap_command_usage_error(self, "-note goes with -restore.");
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, args[0]);
-    if (given.restore && restore(c, path.p, &err) != KAP_OK)
-        return kap_program_failed(&err);
+    if (options.restore && restore_version(c, path.p, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     kap_buf_adds(&path, "/versions");
-    if (given.script) {
+    if (options.script) {
         kap_buf_addc(&path, '/');
-        kap_client_escape(&path, given.script);
+        kap_client_escape(&path, options.script);
     }
-    if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
-        return kap_program_failed(&err);
-    return given.script ? print_script(answer) : print_list(answer);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    return options.script ? print_script(response) : print_list(response);
 }
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "script", &given.script, "Print the script of this version." },
-    { KAP_FLAG_STRING, "restore", &given.restore, "Use this version again. It becomes a new version." },
-    { KAP_FLAG_STRING, "note", &given.note, "With -restore: the reason." },
+    { KAP_FLAG_STRING, "script", &options.script, "Print the script of this version." },
+    { KAP_FLAG_STRING, "restore", &options.restore, "Use this version again. It becomes a new version." },
+    { KAP_FLAG_STRING, "note", &options.note, "With -restore: the reason." },
     KAP_JSON_FLAG,
     { 0 },
 };
 
 const struct kap_command kap_version_commands[] = {
-    { "versions", "List the versions of a task: who changed it, when and why.", "[options] TASK-ID", flags, versions,
-      "<tasks>" },
+    { "versions", "List the versions of a task: who changed it, when and why.", "[options] TASK-ID", flags,
+      run_versions, "<tasks>" },
     { 0 },
 };

@@ -55,7 +55,7 @@ static const char usage[] =
     "  -config FILE, -hostname NAME, -disable-handlers, -blacklist-cidrs, -shadow as above\n"
     "  -strict           unknown and unused keys are errors\n";
 
-static enum kap_status parse(int argc, char **argv, struct arguments *ret, struct kap_error *err)
+static enum kap_status parse_arguments(int argc, char **argv, struct arguments *ret, struct kap_error *err)
 {
     static const struct option options[] = {
         { "config", required_argument, NULL, 'c' },
@@ -96,7 +96,7 @@ static enum kap_status parse(int argc, char **argv, struct arguments *ret, struc
     return KAP_OK;
 }
 
-static enum kap_status load(const struct arguments *a, struct kap_config **ret, struct kap_error *err)
+static enum kap_status load_config(const struct arguments *a, struct kap_config **ret, struct kap_error *err)
 {
     const struct kap_config_args args = { .path = a->config,
                                           .hostname = a->hostname,
@@ -110,7 +110,7 @@ static enum kap_status load(const struct arguments *a, struct kap_config **ret, 
 }
 
 /* `as_before`: an operator may have changed the level meanwhile. */
-static enum kap_status open_log(const struct kap_config *config, const struct arguments *a, bool as_before,
+static enum kap_status open_log(const struct kap_config *config, const struct arguments *a, bool keep_level,
                                 struct kap_error *err)
 {
     const struct kap_config_logging *logging = kap_config_section(config, "logging");
@@ -118,7 +118,7 @@ static enum kap_status open_log(const struct kap_config *config, const struct ar
     enum kap_log_level parsed;
     if (!kap_log_level_parse(kap_str(level), &parsed))
         return kap_fail(err, KAP_EINVAL, "unknown log level \"%s\": use DEBUG, INFO, WARN, ERROR or OFF", level);
-    if (!as_before)
+    if (!keep_level)
         kap_log_set_level(parsed);
     kap_log_set_json(kap_str_is(logging->format, "json"));
     return kap_log_open(a->log_file ? a->log_file : logging->file.p, err);
@@ -142,7 +142,7 @@ static enum kap_status write_pidfile(const char *path, int *ret_fd, struct kap_e
     return status;
 }
 
-static void log_notes(const struct kap_config *config)
+static void log_config_notes(const struct kap_config *config)
 {
     const char *path = kap_config_path(config);
     kap_log(KAP_LOG_INFO, "run", path ? "using configuration" : "no configuration file found, using defaults",
@@ -153,11 +153,11 @@ static void log_notes(const struct kap_config *config)
         kap_log(notes[i].level, "config", notes[i].text.p);
 }
 
-static enum kap_status load_again(void *ctx, struct kap_config **ret, struct kap_error *err)
+static enum kap_status reload_config(void *ctx, struct kap_config **ret, struct kap_error *err)
 {
     const struct arguments *a = ctx;
     struct kap_config *config;
-    KAP_TRY(load(a, &config, err));
+    KAP_TRY(load_config(a, &config, err));
     const enum kap_status st = open_log(config, a, true, err);
     if (st != KAP_OK) {
         kap_config_free(config);
@@ -167,12 +167,12 @@ static enum kap_status load_again(void *ctx, struct kap_config **ret, struct kap
     return KAP_OK;
 }
 
-static enum kap_status run(int argc, char **argv, struct kap_error *err)
+static enum kap_status run_server(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
-    KAP_TRY(parse(argc, argv, &a, err));
+    KAP_TRY(parse_arguments(argc, argv, &a, err));
     struct kap_config *config = NULL;
-    KAP_TRY(load(&a, &config, err));
+    KAP_TRY(load_config(&a, &config, err));
     enum kap_status status = open_log(config, &a, false, err);
     int pid_fd = -1;
     if (status == KAP_OK && a.pidfile)
@@ -180,9 +180,9 @@ static enum kap_status run(int argc, char **argv, struct kap_error *err)
     if (status == KAP_OK) {
         kap_log(KAP_LOG_INFO, "run", "kapacitor starting", kap_kv_s("version", KAP_VERSION),
                 kap_kv_s("commit", KAP_COMMIT));
-        log_notes(config);
+        log_config_notes(config);
         kap_crash_signals_install(KAP_VERSION " (" KAP_COMMIT ")");
-        status = kap_daemon_run(config, load_again, &a, err);
+        status = kap_daemon_run(config, reload_config, &a, err);
     }
     if (pid_fd >= 0) {
         unlink(a.pidfile);
@@ -195,11 +195,11 @@ static enum kap_status run(int argc, char **argv, struct kap_error *err)
 static enum kap_status print_config(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
-    KAP_TRY(parse(argc, argv, &a, err));
+    KAP_TRY(parse_arguments(argc, argv, &a, err));
     struct kap_config *config = NULL;
-    KAP_TRY(load(&a, &config, err));
+    KAP_TRY(load_config(&a, &config, err));
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_config_print_files(config, &text);
+    kap_config_print_with_paths(config, &text);
     fwrite(text.p, 1, text.n, stdout);
     const struct kap_config_note *notes;
     const size_t n = kap_config_notes(config, &notes);
@@ -210,7 +210,7 @@ static enum kap_status print_config(int argc, char **argv, struct kap_error *err
 }
 
 /* The server does not run meanwhile; the next start finds what was done. */
-static enum kap_status restore(const struct kap_config *config, const char *file, struct kap_error *err)
+static enum kap_status restore_backup(const struct kap_config *config, const char *file, struct kap_error *err)
 {
     bool kept;
     KAP_TRY(kap_daemon_restore(config, file, &kept, err));
@@ -218,25 +218,25 @@ static enum kap_status restore(const struct kap_config *config, const char *file
     return KAP_OK;
 }
 
-static enum kap_status import(const struct kap_config *config, const char *file, struct kap_error *err)
+static enum kap_status import_store(const struct kap_config *config, const char *file, struct kap_error *err)
 {
     KAP_TRY(kap_daemon_import(config, file, err));
     puts("the next start takes it over and says in its log what came");
     return KAP_OK;
 }
 
-static enum kap_status use_file(int argc, char **argv, bool restores, struct kap_error *err)
+static enum kap_status run_file_command(int argc, char **argv, bool is_restore, struct kap_error *err)
 {
     struct arguments a = { .takes_file = true };
     struct kap_config *config = NULL;
-    KAP_TRY(parse(argc, argv, &a, err));
-    if (restores && !a.file)
+    KAP_TRY(parse_arguments(argc, argv, &a, err));
+    if (is_restore && !a.file)
         return kap_fail(err, KAP_EINVAL, "which backup? kapacitord restore [-config FILE] BACKUP");
     KAP_AUTO_FREE char *file = a.file ? realpath(a.file, NULL) : NULL;
     if (a.file && !file)
         return kap_fail(err, KAP_EIO, "cannot open %s: %s", a.file, strerror(errno));
-    KAP_TRY(load(&a, &config, err));
-    const enum kap_status st = restores ? restore(config, file, err) : import(config, file, err);
+    KAP_TRY(load_config(&a, &config, err));
+    const enum kap_status st = is_restore ? restore_backup(config, file, err) : import_store(config, file, err);
     kap_config_free(config);
     return st;
 }
@@ -245,8 +245,8 @@ static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
     struct kap_config *config = NULL;
-    KAP_TRY(parse(argc, argv, &a, err));
-    KAP_TRY(load(&a, &config, err));
+    KAP_TRY(parse_arguments(argc, argv, &a, err));
+    KAP_TRY(load_config(&a, &config, err));
     const enum kap_status st = kap_daemon_accept_loss(config, err);
     kap_config_free(config);
     if (st == KAP_OK)
@@ -255,7 +255,7 @@ static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
 }
 
 /* By its real path, as the process would otherwise be named "exe". */
-static enum kap_status execute_again(char **argv, struct kap_error *err)
+static enum kap_status restart_process(char **argv, struct kap_error *err)
 {
     KAP_AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
     execvp(program ? program : argv[0], argv);
@@ -278,11 +278,11 @@ int main(int argc, char **argv)
     static struct kap_error err;
     enum kap_status status = KAP_OK;
     if (strcmp(command, "run") == 0)
-        status = run(argc, argv, &err);
+        status = run_server(argc, argv, &err);
     else if (strcmp(command, "config") == 0)
         status = print_config(argc, argv, &err);
     else if (strcmp(command, "restore") == 0 || strcmp(command, "import") == 0)
-        status = use_file(argc, argv, strcmp(command, "restore") == 0, &err);
+        status = run_file_command(argc, argv, strcmp(command, "restore") == 0, &err);
     else if (strcmp(command, "accept-loss") == 0)
         status = accept_loss(argc, argv, &err);
     else if (strcmp(command, "backtest") == 0) /* by the server itself */
@@ -294,7 +294,7 @@ int main(int argc, char **argv)
     else
         status = kap_fail(&err, KAP_EINVAL, "unknown command \"%s\"; try: kapacitord help", command);
     if (status == KAP_OK && kap_daemon_wants_restart())
-        status = execute_again(all_arguments, &err);
+        status = restart_process(all_arguments, &err);
     if (status == KAP_OK)
         return 0;
     kap_log(KAP_LOG_ERROR, "run", "encountered error", kap_kv_s("err", err.msg));

@@ -87,26 +87,26 @@ void kap_wait_begin(const char *what)
 {
     if (kap_on_loop())
         kap_abort("the control loop must not wait, but waits for %s", what);
-    atomic_store_explicit(&kap_activity.waits, true, memory_order_relaxed);
+    atomic_store_explicit(&kap_activity.is_waiting, true, memory_order_relaxed);
 }
 
 void kap_wait_end(void)
 {
     kap_progress_made();
-    atomic_store_explicit(&kap_activity.waits, false, memory_order_relaxed);
+    atomic_store_explicit(&kap_activity.is_waiting, false, memory_order_relaxed);
 }
 
 /* ---- watched threads ---- */
 
 static kap_mutex watched_lock = KAP_MUTEX("base/activity");
 static struct kap_watched_thread *watched;
-static _Atomic(const char *) hanging;
+static _Atomic(const char *) hanging_name;
 
 void kap_watched_begin(struct kap_watched_thread *w)
 {
     w->activity = &kap_activity;
     w->thread = pthread_self();
-    w->still_s = 0;
+    w->stalled_s = 0;
     kap_lock(&watched_lock);
     w->next = watched;
     watched = w;
@@ -130,22 +130,23 @@ bool kap_watched_tick(struct kap_watched_thread *ret)
     kap_lock(&watched_lock);
     for (struct kap_watched_thread *w = watched; w; w = w->next) {
         const uint64_t progress = atomic_load_explicit(&w->activity->progress, memory_order_relaxed);
-        const bool works = progress != w->progress || atomic_load_explicit(&w->activity->waits, memory_order_relaxed);
+        const bool is_healthy = progress != w->progress ||
+                                atomic_load_explicit(&w->activity->is_waiting, memory_order_relaxed);
         w->progress = progress;
-        w->still_s = works ? 0 : w->still_s + 1;
-        if (w->still_s >= KAP_HANG_S && (!longest || w->still_s > longest->still_s))
+        w->stalled_s = is_healthy ? 0 : w->stalled_s + 1;
+        if (w->stalled_s >= KAP_HANG_S && (!longest || w->stalled_s > longest->stalled_s))
             longest = w;
-        if (w->still_s >= w->fatal_s && (!is_fatal || w->still_s > ret->still_s)) {
+        if (w->stalled_s >= w->fatal_s && (!is_fatal || w->stalled_s > ret->stalled_s)) {
             *ret = *w;
             is_fatal = true;
         }
     }
-    hanging = longest ? longest->name : NULL;
+    hanging_name = longest ? longest->name : NULL;
     kap_unlock(&watched_lock);
     return is_fatal;
 }
 
 const char *kap_hanging_thread(void)
 {
-    return hanging;
+    return hanging_name;
 }

@@ -36,7 +36,7 @@ bool kap_work_name_is(const char *name, enum kap_work_kind kind);
 struct kap_activity {
     const struct kap_work *work; /* the innermost; only the thread itself reads it */
     _Atomic uint64_t progress;
-    _Atomic bool waits; /* for work, for another thread or for a peer */
+    _Atomic bool is_waiting; /* for work, for another thread or for a peer */
 };
 extern _Thread_local struct kap_activity kap_activity;
 
@@ -89,7 +89,7 @@ struct kap_watched_thread {
     struct kap_activity *activity;
     pthread_t thread;
     uint64_t progress;
-    unsigned still_s;
+    unsigned stalled_s;
 };
 
 /* The calling thread is watched between these calls. `w` is borrowed meanwhile. */

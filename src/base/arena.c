@@ -89,7 +89,7 @@ void kap_arena_reset(struct kap_arena *a)
     a->bytes = a->first.size + (keep->next ? keep->size : 0);
 }
 
-static void *in_new_block(struct kap_arena *a, size_t size)
+static void *alloc_in_new_block(struct kap_arena *a, size_t size)
 {
     const size_t block_size = KAP_MAX(size, a->next_size);
     struct block *b = kap_alloc(sizeof *b + block_size);
@@ -103,18 +103,18 @@ static void *in_new_block(struct kap_arena *a, size_t size)
     return b->bytes;
 }
 
-static inline void *take(struct kap_arena *a, size_t size, size_t align)
+static inline void *alloc_aligned(struct kap_arena *a, size_t size, size_t align)
 {
     const size_t at = (a->used + align - 1) & ~(align - 1);
     if (a->head->size < at || a->head->size - at < size)
-        return in_new_block(a, size);
+        return alloc_in_new_block(a, size);
     a->used = at + size;
     return a->head->bytes + at;
 }
 
 void *kap_arena_raw(struct kap_arena *a, size_t size)
 {
-    return take(a, size, ALIGN);
+    return alloc_aligned(a, size, ALIGN);
 }
 
 void *kap_arena_alloc(struct kap_arena *a, size_t size)
@@ -122,7 +122,7 @@ void *kap_arena_alloc(struct kap_arena *a, size_t size)
     return memset(kap_arena_raw(a, size), 0, size);
 }
 
-void *kap_arena_room(struct kap_arena *a, void *v, size_t n, size_t size)
+void *kap_arena_grow(struct kap_arena *a, void *v, size_t n, size_t size)
 {
     if (n > 0 && (n < 4 || (n & (n - 1)) != 0))
         return v;
@@ -132,7 +132,7 @@ void *kap_arena_room(struct kap_arena *a, void *v, size_t n, size_t size)
 
 struct kap_str kap_arena_str(struct kap_arena *a, struct kap_str s)
 {
-    char *copy = take(a, s.n + 1, 1);
+    char *copy = alloc_aligned(a, s.n + 1, 1);
     if (s.n)
         memcpy(copy, s.p, s.n);
     copy[s.n] = '\0';
@@ -142,7 +142,7 @@ struct kap_str kap_arena_str(struct kap_arena *a, struct kap_str s)
 char *kap_arena_strdup(struct kap_arena *a, const char *s)
 {
     const size_t n = strlen(s);
-    return memcpy(take(a, n + 1, 1), s, n + 1);
+    return memcpy(alloc_aligned(a, n + 1, 1), s, n + 1);
 }
 
 char *kap_arena_printf(struct kap_arena *a, const char *fmt, ...)
@@ -153,7 +153,7 @@ char *kap_arena_printf(struct kap_arena *a, const char *fmt, ...)
     va_copy(again, ap);
     const int n = vsnprintf(local, sizeof local, fmt, ap);
     va_end(ap);
-    char *text = take(a, n < 0 ? 1 : (size_t)n + 1, 1);
+    char *text = alloc_aligned(a, n < 0 ? 1 : (size_t)n + 1, 1);
     if (n < 0)
         text[0] = '\0';
     else if ((size_t)n < sizeof local)

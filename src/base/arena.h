@@ -22,8 +22,8 @@ char *kap_arena_printf(struct kap_arena *a, const char *fmt, ...) __attribute__(
 size_t kap_arena_bytes(const struct kap_arena *a); /* held from the system */
 /* An array with room for one thing more behind its n: the same or a larger copy. It grows by doubling, and its capacity follows
  * from n, so that all things in it must have come this way. */
-void *kap_arena_room(struct kap_arena *a, void *v, size_t n, size_t size);
-#define KAP_ARENA_ROOM(a, v, n) ((__typeof__(v))kap_arena_room((a), (v), (n), sizeof *(v)))
+void *kap_arena_grow(struct kap_arena *a, void *v, size_t n, size_t size);
+#define KAP_ARENA_GROW(a, v, n) ((__typeof__(v))kap_arena_grow((a), (v), (n), sizeof *(v)))
 #define KAP_ARENA_NEW(a, type) ((type *)kap_arena_alloc((a), sizeof(type)))
 #define KAP_ARENA_ARRAY(a, type, n) ((type *)kap_arena_alloc((a), (n) * sizeof(type)))
 void kap_cleanup_arena(struct kap_arena **a);

@@ -2,7 +2,7 @@
 
 #define COMMON_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-static const char usual_digits[] = COMMON_DIGITS "+/", url_digits[] = COMMON_DIGITS "-_";
+static const char standard_digits[] = COMMON_DIGITS "+/", url_digits[] = COMMON_DIGITS "-_";
 
 static void encode(struct kap_buf *out, struct kap_str s, const char *digits)
 {
@@ -37,14 +37,14 @@ void kap_base64_pad(struct kap_buf *out, size_t bytes)
 
 void kap_base64(struct kap_buf *out, struct kap_str s)
 {
-    encode(out, s, usual_digits);
+    encode(out, s, standard_digits);
     kap_base64_pad(out, s.n);
 }
 
 bool kap_base64_decode(struct kap_buf *out, struct kap_str text)
 {
     const size_t padding = kap_str_has_suffix(text, KAP_STR("==")) ? 2 : kap_str_has_suffix(text, KAP_STR("="));
-    return text.n % 4 == 0 && decode(out, kap_strn(text.p, text.n - padding), usual_digits);
+    return text.n % 4 == 0 && decode(out, kap_strn(text.p, text.n - padding), standard_digits);
 }
 
 void kap_base64url(struct kap_buf *out, struct kap_str s)

@@ -7,21 +7,21 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-static struct kap_cidrs blocked;
+static struct kap_cidrs blocked_networks;
 
-static _Thread_local char latest[96]; /* why the last request of this thread was stopped; "": it was not */
+static _Thread_local char block_reason[96]; /* why the last request of this thread was stopped; "": it was not */
 
 enum kap_status kap_blocked_set(const struct kap_str *cidrs, size_t n, struct kap_error *err)
 {
-    kap_cidrs_done(&blocked);
+    kap_cidrs_done(&blocked_networks);
     for (size_t i = 0; i < n; i++)
-        KAP_TRY(kap_cidrs_add(&blocked, cidrs[i], err));
+        KAP_TRY(kap_cidrs_add(&blocked_networks, cidrs[i], err));
     return KAP_OK;
 }
 
 bool kap_blocked_has(const struct sockaddr *a)
 {
-    return kap_cidrs_have(&blocked, a);
+    return kap_cidrs_have(&blocked_networks, a);
 }
 
 /* --- requests --- */
@@ -40,18 +40,20 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
 {
     if (!kap_blocked_has(&a->addr))
         return socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
-    kap_blocked_explain(&a->addr, latest, sizeof latest);
+    kap_blocked_explain(&a->addr, block_reason, sizeof block_reason);
     return CURL_SOCKET_BAD;
 }
 
 void kap_blocked_guard(CURL *h)
 {
-    latest[0] = '\0';
-    if (blocked.n)
+    block_reason[0] = '\0';
+    if (blocked_networks.n)
         curl_easy_setopt(h, CURLOPT_OPENSOCKETFUNCTION, open_socket);
 }
 
-const char *kap_blocked_problem(CURLcode code, const char *why)
+const char *kap_blocked_error_text(CURLcode code, const char *why)
 {
-    return code == CURLE_COULDNT_CONNECT && latest[0] ? latest : why && *why ? why : curl_easy_strerror(code);
+    return code == CURLE_COULDNT_CONNECT && block_reason[0] ? block_reason
+           : why && *why                                    ? why
+                                                            : curl_easy_strerror(code);
 }

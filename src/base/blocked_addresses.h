@@ -17,7 +17,7 @@ bool kap_blocked_has(const struct sockaddr *address);
 /* Has a request keep to the list; before each one. */
 void kap_blocked_guard(CURL *h);
 /* Why a request of this thread that was guarded failed: `why` if it says something, else the code's text. */
-const char *kap_blocked_problem(CURLcode code, const char *why);
+const char *kap_blocked_error_text(CURLcode code, const char *why);
 /* "ip '10.0.0.1' is blacklisted" */
 void kap_blocked_explain(const struct sockaddr *address, char *ret, size_t size);
 

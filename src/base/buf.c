@@ -66,7 +66,7 @@ char *kap_buf_take(struct kap_buf *b)
 
 void kap_buf_addq(struct kap_buf *b, struct kap_str s)
 {
-    static const char names[] = "abtnvfr"; /* of 7 to 13 */
+    static const char escape_letters[] = "abtnvfr"; /* of 7 to 13 */
     kap_buf_addc(b, '"');
     while (s.n > 0) {
         uint32_t rune;
@@ -77,7 +77,7 @@ void kap_buf_addq(struct kap_buf *b, struct kap_str s)
         } else if (rune == '"' || rune == '\\') {
             kap_buf_addf(b, "\\%c", (char)rune);
         } else if (rune >= 7 && rune <= 13) {
-            kap_buf_addf(b, "\\%c", names[rune - 7]);
+            kap_buf_addf(b, "\\%c", escape_letters[rune - 7]);
         } else if (rune < 0x20 || rune == 0x7f) {
             kap_buf_addf(b, "\\x%02x", rune);
         } else if (rune >= 0x80 && rune < 0xa0) {

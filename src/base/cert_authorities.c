@@ -17,7 +17,7 @@ struct authorities {
     struct authorities *next;
     char *path; /* NULL: the defaults */
     X509_STORE *store;
-    struct stat parsed; /* the version of the file that the store has */
+    struct stat loaded_stat; /* the version of the file that the store has */
 };
 
 /* Protects next, store and parsed. It is not held while a file is read. */
@@ -89,7 +89,7 @@ static bool refresh_store(struct authorities *a)
     struct stat now = { 0 };
     (void)stat(file, &now);
     kap_lock(&lock);
-    const bool is_current = a->store && is_same_version(&a->parsed, &now);
+    const bool is_current = a->store && is_same_version(&a->loaded_stat, &now);
     kap_unlock(&lock);
     X509_STORE *store = is_current ? NULL : load_store(file, a == &defaults);
     if (!store)
@@ -97,7 +97,7 @@ static bool refresh_store(struct authorities *a)
     kap_lock(&lock);
     X509_STORE_free(a->store); /* Open connections have references of their own. */
     a->store = store;
-    a->parsed = now;
+    a->loaded_stat = now;
     kap_unlock(&lock);
     return true;
 }

@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-enum { FILE_BYTES = 64 << 20 };
+enum { FILE_MAX_BYTES = 64 << 20 };
 
 struct controller {
     const char *name;
@@ -19,7 +19,7 @@ static struct kap_str read_file(const char *folder, const char *name, struct kap
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, name);
     struct kap_error err;
     kap_buf_reset(to);
-    return kap_data_read_file(path, FILE_BYTES, to, &err) == KAP_OK ? kap_str_trim(kap_buf_str(to)) : KAP_STR("");
+    return kap_data_read_file(path, FILE_MAX_BYTES, to, &err) == KAP_OK ? kap_str_trim(kap_buf_str(to)) : KAP_STR("");
 }
 
 static struct kap_str take_field(struct kap_str *rest, char separator)

@@ -12,7 +12,7 @@ struct kap_cidr {
     unsigned bits;
 };
 
-static bool to_bytes(const struct sockaddr *a, unsigned char ret[ADDRESS_BYTES])
+static bool to_ipv6_bytes(const struct sockaddr *a, unsigned char ret[ADDRESS_BYTES])
 {
     static const unsigned char v4[12] = { [10] = 0xff, [11] = 0xff };
     if (a->sa_family == AF_INET6) {
@@ -24,7 +24,7 @@ static bool to_bytes(const struct sockaddr *a, unsigned char ret[ADDRESS_BYTES])
     return a->sa_family == AF_INET6 || a->sa_family == AF_INET;
 }
 
-static bool read_range(struct kap_str cidr, struct kap_cidr *ret)
+static bool parse_network(struct kap_str cidr, struct kap_cidr *ret)
 {
     char text[INET6_ADDRSTRLEN];
     struct sockaddr_in v4 = { .sin_family = AF_INET };
@@ -40,13 +40,13 @@ static bool read_range(struct kap_str cidr, struct kap_cidr *ret)
     if (bits > (is_v4 ? 32 : 128) || (!is_v4 && inet_pton(AF_INET6, text, &v6.sin6_addr) != 1))
         return false;
     ret->bits = (unsigned)bits + (is_v4 ? V4_PREFIX : 0);
-    return to_bytes(is_v4 ? (const struct sockaddr *)&v4 : (const struct sockaddr *)&v6, ret->address);
+    return to_ipv6_bytes(is_v4 ? (const struct sockaddr *)&v4 : (const struct sockaddr *)&v6, ret->address);
 }
 
-static enum kap_status add(struct kap_cidrs *c, struct kap_str text, struct kap_error *err)
+static enum kap_status add_network(struct kap_cidrs *c, struct kap_str text, struct kap_error *err)
 {
     struct kap_cidr r;
-    if (!read_range(text, &r))
+    if (!parse_network(text, &r))
         return kap_fail(err, KAP_EINVAL, "invalid CIDR address: %.*s: write \"10.0.0.0/8\", or \"private\"",
                         KAP_STR_ARG(text));
     c->v = kap_realloc(c->v, (c->n + 1) * sizeof *c->v);
@@ -54,19 +54,19 @@ static enum kap_status add(struct kap_cidrs *c, struct kap_str text, struct kap_
     return KAP_OK;
 }
 
-static const char *const private_ranges[] = { "127.0.0.0/8",    "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16",
-                                              "169.254.0.0/16", "::1/128",    "fe80::/10",     "fc00::/7" };
+static const char *const private_networks[] = { "127.0.0.0/8",    "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16",
+                                                "169.254.0.0/16", "::1/128",    "fe80::/10",     "fc00::/7" };
 
 enum kap_status kap_cidrs_add(struct kap_cidrs *c, struct kap_str text, struct kap_error *err)
 {
     if (!kap_str_is(text, "private"))
-        return add(c, text, err);
-    for (size_t i = 0; i < KAP_COUNT(private_ranges); i++)
-        KAP_TRY(add(c, kap_str(private_ranges[i]), err));
+        return add_network(c, text, err);
+    for (size_t i = 0; i < KAP_COUNT(private_networks); i++)
+        KAP_TRY(add_network(c, kap_str(private_networks[i]), err));
     return KAP_OK;
 }
 
-static bool is_in(const struct kap_cidr *r, const unsigned char address[ADDRESS_BYTES])
+static bool network_contains(const struct kap_cidr *r, const unsigned char address[ADDRESS_BYTES])
 {
     const unsigned whole = r->bits / 8, rest = r->bits % 8;
     return memcmp(address, r->address, whole) == 0 &&
@@ -78,7 +78,7 @@ bool kap_cidrs_have(const struct kap_cidrs *c, const struct sockaddr *a)
     unsigned char address[ADDRESS_BYTES];
     bool found = false;
     for (size_t i = 0; i < c->n && !found; i++)
-        found = to_bytes(a, address) && is_in(&c->v[i], address);
+        found = to_ipv6_bytes(a, address) && network_contains(&c->v[i], address);
     return found;
 }
 

@@ -12,36 +12,36 @@ static int64_t read_clock(clockid_t id)
 static _Thread_local struct {
     bool is_held;
     int64_t wall_ns, mono_ns; /* 0: not asked for yet */
-} held;
+} frozen;
 
-static int64_t read_held(clockid_t id, int64_t *at_ns)
+static int64_t read_clock_cached(clockid_t id, int64_t *cached_ns)
 {
-    if (!held.is_held)
+    if (!frozen.is_held)
         return read_clock(id);
-    if (*at_ns == 0)
-        *at_ns = read_clock(id);
-    return *at_ns;
+    if (*cached_ns == 0)
+        *cached_ns = read_clock(id);
+    return *cached_ns;
 }
 
-static int64_t wall_ns(void *ctx)
+static int64_t read_wall_ns(void *ctx)
 {
-    return read_held(CLOCK_REALTIME, &held.wall_ns);
+    return read_clock_cached(CLOCK_REALTIME, &frozen.wall_ns);
 }
 
-static int64_t mono_ns(void *ctx)
+static int64_t read_mono_ns(void *ctx)
 {
-    return read_held(CLOCK_BOOTTIME, &held.mono_ns);
+    return read_clock_cached(CLOCK_BOOTTIME, &frozen.mono_ns);
 }
 
-void kap_clock_hold(void)
+void kap_clock_freeze(void)
 {
-    held.is_held = true;
-    held.wall_ns = held.mono_ns = 0;
+    frozen.is_held = true;
+    frozen.wall_ns = frozen.mono_ns = 0;
 }
 
-void kap_clock_let_go(void)
+void kap_clock_unfreeze(void)
 {
-    held.is_held = false;
+    frozen.is_held = false;
 }
 
-const struct kap_clock kap_clock_system = { wall_ns, mono_ns, 0 };
+const struct kap_clock kap_clock_system = { read_wall_ns, read_mono_ns, 0 };

@@ -23,7 +23,7 @@ static inline int64_t kap_clock_mono(const struct kap_clock *c)
 
 /* Until it lets go of them, this thread finds the system's clocks standing still. For what is worked off together: there may be
  * many things in a millisecond, and each of them asks more than once. Never around anything that waits. */
-void kap_clock_hold(void);
-void kap_clock_let_go(void);
+void kap_clock_freeze(void);
+void kap_clock_unfreeze(void);
 
 #endif

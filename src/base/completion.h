@@ -8,7 +8,7 @@
 
 struct kap_completion {
     atomic_uint refs;
-    void (*told)(struct kap_completion *r, int64_t done, int64_t errors);
+    void (*on_result)(struct kap_completion *r, int64_t done, int64_t errors);
     void (*free)(struct kap_completion *r);
 };
 

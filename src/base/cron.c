@@ -55,7 +55,7 @@ static const struct {
 
 /* --- parsing --- */
 
-static enum kap_status syntax(enum field f, struct kap_str part, struct kap_error *err)
+static enum kap_status fail_syntax(enum field f, struct kap_str part, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "syntax error in %s field: '%.*s'", fields[f].name, KAP_STR_ARG(part));
 }
@@ -91,7 +91,7 @@ static bool take_char(struct kap_str *s, char c)
     return true;
 }
 
-static void mark(struct kap_cron *c, enum field f, int from, int to, int step)
+static void allow_values(struct kap_cron *c, enum field f, int from, int to, int step)
 {
     for (int v = from; v <= to; v += step) {
         if (f == YEAR)
@@ -134,10 +134,10 @@ static enum kap_status parse_part(struct kap_cron *c, enum field f, struct kap_s
         return KAP_OK;
     if (!take_char(&s, '*') && !take_char(&s, '?')) {
         if (!take_value(f, &s, &from))
-            return syntax(f, part, err);
+            return fail_syntax(f, part, err);
         const bool range = take_char(&s, '-');
         if (range && !take_value(f, &s, &to))
-            return syntax(f, part, err);
+            return fail_syntax(f, part, err);
         if (f == WEEKDAY && range && to < from) /* FRI-MON */
             to += 7;
         if (!range && (s.n == 0 || s.p[0] != '/'))
@@ -146,13 +146,13 @@ static enum kap_status parse_part(struct kap_cron *c, enum field f, struct kap_s
     if (take_char(&s, '/')) {
         int64_t n;
         if (!kap_str_to_i64(s, &n) || n < 1 || n > fields[f].max)
-            return syntax(f, part, err);
+            return fail_syntax(f, part, err);
         step = (int)n;
         s.n = 0;
     }
     if (s.n || from > to)
-        return syntax(f, part, err);
-    mark(c, f, from, to, step);
+        return fail_syntax(f, part, err);
+    allow_values(c, f, from, to, step);
     return KAP_OK;
 }
 
@@ -170,12 +170,12 @@ static enum kap_status parse_field(struct kap_cron *c, enum field f, struct kap_
         KAP_TRY(parse_part(c, f, part, err));
         rest = comma ? kap_strn(comma + 1, rest.n - part.n - 1) : KAP_STR("");
         if (comma && rest.n == 0)
-            return syntax(f, text, err);
+            return fail_syntax(f, text, err);
     } while (rest.n);
     return KAP_OK;
 }
 
-static size_t split(struct kap_str s, struct kap_str *parts, size_t max)
+static size_t split_fields(struct kap_str s, struct kap_str *parts, size_t max)
 {
     size_t n = 0, i = 0;
     while (n < max) {
@@ -197,7 +197,7 @@ enum kap_status kap_cron_parse(struct kap_str text, struct kap_cron **ret, struc
         if (kap_str_is(kap_str_trim(text), aliases[i].name))
             text = kap_str(aliases[i].text);
     struct kap_str parts[FIELDS];
-    const size_t n = split(text, parts, FIELDS);
+    const size_t n = split_fields(text, parts, FIELDS);
     if (n < 5)
         return kap_fail(err, KAP_EINVAL, "missing field(s)");
     struct kap_cron *c = KAP_NEW(struct kap_cron);
@@ -226,7 +226,7 @@ void kap_cron_free(struct kap_cron *c)
 
 /* --- the next time --- */
 
-static int days_in(int64_t year, int month)
+static int days_in_month(int64_t year, int month)
 {
     static const int days[] = { 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 };
     const bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
@@ -241,7 +241,7 @@ static int weekday_of(const struct kap_civil *c, int day)
 }
 
 /* The working day next to `day` in the same month. */
-static int workday_near(const struct kap_civil *c, int day, int last)
+static int nearest_workday(const struct kap_civil *c, int day, int last)
 {
     if (day > last)
         return 0;
@@ -253,33 +253,33 @@ static int workday_near(const struct kap_civil *c, int day, int last)
     return day;
 }
 
-static bool fits_day_of_month(const struct kap_cron *c, const struct kap_civil *t, int last)
+static bool matches_day_of_month(const struct kap_cron *c, const struct kap_civil *t, int last)
 {
     if (c->bits[DAY] >> t->day & 1 || (c->last_day && t->day == last))
         return true;
     for (int d = 1; d <= 31; d++)
-        if (c->workdays >> d & 1 && workday_near(t, d, last) == t->day)
+        if (c->workdays >> d & 1 && nearest_workday(t, d, last) == t->day)
             return true;
-    return c->last_workday && workday_near(t, last, last) == t->day;
+    return c->last_workday && nearest_workday(t, last, last) == t->day;
 }
 
-static bool fits_weekday(const struct kap_cron *c, const struct kap_civil *t, int last)
+static bool matches_weekday(const struct kap_cron *c, const struct kap_civil *t, int last)
 {
     const int weekday = weekday_of(t, t->day);
     return c->bits[WEEKDAY] >> weekday & 1 || c->nth_weekday[weekday] >> ((t->day - 1) / 7 + 1) & 1 ||
            (c->last_weekday[weekday] && t->day + 7 > last);
 }
 
-static bool fits_day(const struct kap_cron *c, const struct kap_civil *t)
+static bool matches_day(const struct kap_cron *c, const struct kap_civil *t)
 {
-    const int last = days_in(t->year, t->month);
+    const int last = days_in_month(t->year, t->month);
     if (c->any_day && c->any_weekday)
         return true;
     if (c->any_day)
-        return fits_weekday(c, t, last);
+        return matches_weekday(c, t, last);
     if (c->any_weekday)
-        return fits_day_of_month(c, t, last);
-    return fits_day_of_month(c, t, last) || fits_weekday(c, t, last);
+        return matches_day_of_month(c, t, last);
+    return matches_day_of_month(c, t, last) || matches_weekday(c, t, last);
 }
 
 /* The first value from `from` on that fits; -1: none. */
@@ -290,7 +290,7 @@ static int next_bit(uint64_t bits, int from)
 }
 
 /* The first local time of a day at or after hour:minute:second. */
-static bool next_in_day(const struct kap_cron *c, struct kap_civil *t)
+static bool advance_to_time_of_day(const struct kap_cron *c, struct kap_civil *t)
 {
     for (int hour = next_bit(c->bits[HOUR], t->hour); hour >= 0; hour = next_bit(c->bits[HOUR], hour + 1)) {
         if (hour != t->hour)
@@ -311,10 +311,10 @@ static bool next_in_day(const struct kap_cron *c, struct kap_civil *t)
     return false;
 }
 
-static void next_day(struct kap_civil *t)
+static void advance_to_next_day(struct kap_civil *t)
 {
     t->hour = t->minute = t->second = 0;
-    if (t->day++ < days_in(t->year, t->month))
+    if (t->day++ < days_in_month(t->year, t->month))
         return;
     t->day = 1;
     if (t->month++ < 12)
@@ -323,13 +323,13 @@ static void next_day(struct kap_civil *t)
     t->year++;
 }
 
-static void next_month(struct kap_civil *t)
+static void advance_to_next_month(struct kap_civil *t)
 {
-    t->day = days_in(t->year, t->month);
-    next_day(t);
+    t->day = days_in_month(t->year, t->month);
+    advance_to_next_day(t);
 }
 
-static bool next_local(const struct kap_cron *c, struct kap_civil *t)
+static bool advance_to_match(const struct kap_cron *c, struct kap_civil *t)
 {
     while (t->year <= YEAR_MAX) {
         if (t->year < YEAR_MIN || !c->years[t->year - YEAR_MIN]) {
@@ -337,12 +337,12 @@ static bool next_local(const struct kap_cron *c, struct kap_civil *t)
             continue;
         }
         if (!(c->bits[MONTH] >> t->month & 1)) {
-            next_month(t);
+            advance_to_next_month(t);
             continue;
         }
-        if (fits_day(c, t) && next_in_day(c, t))
+        if (matches_day(c, t) && advance_to_time_of_day(c, t))
             return true;
-        next_day(t);
+        advance_to_next_day(t);
     }
     return false;
 }
@@ -351,7 +351,7 @@ static bool next_local(const struct kap_cron *c, struct kap_civil *t)
 static int64_t find_with_offset(const struct kap_cron *c, int64_t from_s, int64_t offset_s)
 {
     struct kap_civil t = kap_civil(kap_instant_ns(from_s + offset_s));
-    return next_local(c, &t) ? kap_civil_ns(&t) / KAP_S - offset_s : NEVER;
+    return advance_to_match(c, &t) ? kap_civil_ns(&t) / KAP_S - offset_s : NEVER;
 }
 
 /* Whether an hour that fits has several minutes that fit, or lies between two hours that fit. */

@@ -23,19 +23,19 @@ struct kap_lines kap_lines_of(struct kap_str text)
  * from (0, 0) to the end goes right where a line goes, down where one comes, and diagonally where both have the same. Searches from
  * both ends meet in the middle of the shortest way, and what is before and behind that point is solved in the same manner. */
 
-#define STEPS 256 /* of each search; then it ends at the point that it has come farthest to */
+#define MAX_STEPS 256 /* of each search; then it ends at the point that it has come farthest to */
 #define NOWHERE (PTRDIFF_MIN / 2)
 
 struct text { /* the lines that the other one has as well */
     ptrdiff_t n;
-    uint32_t *lines; /* the same number for equal ones */
-    size_t *at;      /* where each is in the whole text.. */
-    bool *changed;   /* ..whose lines these are */
+    uint32_t *line_ids; /* the same number for equal ones */
+    size_t *indexes;    /* where each is in the whole text.. */
+    bool *changed;      /* ..whose lines these are */
 };
 
 struct search {
     struct text *a, *b;
-    ptrdiff_t *forth, *back; /* the farthest x on each diagonal x - y, from the start and from the end */
+    ptrdiff_t *forward, *backward; /* the farthest x on each diagonal x - y, from the start and from the end */
 };
 
 struct box {
@@ -51,7 +51,7 @@ struct span {
     ptrdiff_t first, last;
 };
 
-static struct span span_of(const struct box *b, ptrdiff_t origin, ptrdiff_t steps)
+static struct span reachable_diagonals(const struct box *b, ptrdiff_t origin, ptrdiff_t steps)
 {
     const ptrdiff_t low = b->x - b->y_end, high = b->x_end - b->y;
     struct span s = { origin - steps, origin + steps };
@@ -62,131 +62,133 @@ static struct span span_of(const struct box *b, ptrdiff_t origin, ptrdiff_t step
     return s;
 }
 
-static bool has(struct span s, ptrdiff_t diagonal)
+static bool span_contains(struct span s, ptrdiff_t diagonal)
 {
     return diagonal >= s.first && diagonal <= s.last && (diagonal - s.first) % 2 == 0;
 }
 
 /* One step right or down, then as far as lines are equal. */
-static ptrdiff_t go_forth(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
+static ptrdiff_t step_forward(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
 {
-    const ptrdiff_t left = has(before, diagonal - 1) ? s->forth[diagonal - 1] : NOWHERE;
-    const ptrdiff_t above = has(before, diagonal + 1) ? s->forth[diagonal + 1] : NOWHERE;
+    const ptrdiff_t left = span_contains(before, diagonal - 1) ? s->forward[diagonal - 1] : NOWHERE;
+    const ptrdiff_t above = span_contains(before, diagonal + 1) ? s->forward[diagonal + 1] : NOWHERE;
     ptrdiff_t x = left != NOWHERE && left < b->x_end ? left + 1 : NOWHERE;
     if (above != NOWHERE && above - diagonal <= b->y_end)
         x = KAP_MAX(x, above);
-    while (x != NOWHERE && x < b->x_end && x - diagonal < b->y_end && s->a->lines[x] == s->b->lines[x - diagonal])
+    while (x != NOWHERE && x < b->x_end && x - diagonal < b->y_end && s->a->line_ids[x] == s->b->line_ids[x - diagonal])
         x++;
     return x;
 }
 
-static ptrdiff_t go_back(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
+static ptrdiff_t step_backward(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
 {
-    const ptrdiff_t right = has(before, diagonal + 1) ? s->back[diagonal + 1] : NOWHERE;
-    const ptrdiff_t below = has(before, diagonal - 1) ? s->back[diagonal - 1] : NOWHERE;
+    const ptrdiff_t right = span_contains(before, diagonal + 1) ? s->backward[diagonal + 1] : NOWHERE;
+    const ptrdiff_t below = span_contains(before, diagonal - 1) ? s->backward[diagonal - 1] : NOWHERE;
     ptrdiff_t x = right != NOWHERE && right > b->x ? right - 1 : NOWHERE;
     if (below != NOWHERE && below - diagonal >= b->y)
         x = x == NOWHERE ? below : KAP_MIN(x, below);
-    while (x != NOWHERE && x > b->x && x - diagonal > b->y && s->a->lines[x - 1] == s->b->lines[x - diagonal - 1])
+    while (x != NOWHERE && x > b->x && x - diagonal > b->y && s->a->line_ids[x - 1] == s->b->line_ids[x - diagonal - 1])
         x--;
     return x;
 }
 
 /* Where the searches have come to, the one that has come farther. */
-static struct point farthest(const struct search *s, const struct box *b, struct span forth, struct span back)
+static struct point find_farthest_point(const struct search *s, const struct box *b, struct span forward,
+                                        struct span backward)
 {
     struct point first = { b->x, b->y }, last = { b->x_end, b->y_end };
-    for (ptrdiff_t k = forth.first; k <= forth.last; k += 2)
-        if (s->forth[k] != NOWHERE && 2 * s->forth[k] - k > first.x + first.y)
-            first = (struct point){ s->forth[k], s->forth[k] - k };
-    for (ptrdiff_t k = back.first; k <= back.last; k += 2)
-        if (s->back[k] != NOWHERE && 2 * s->back[k] - k < last.x + last.y)
-            last = (struct point){ s->back[k], s->back[k] - k };
-    const ptrdiff_t gone = first.x + first.y - b->x - b->y, come = b->x_end + b->y_end - last.x - last.y;
-    return gone >= come ? first : last;
+    for (ptrdiff_t k = forward.first; k <= forward.last; k += 2)
+        if (s->forward[k] != NOWHERE && 2 * s->forward[k] - k > first.x + first.y)
+            first = (struct point){ s->forward[k], s->forward[k] - k };
+    for (ptrdiff_t k = backward.first; k <= backward.last; k += 2)
+        if (s->backward[k] != NOWHERE && 2 * s->backward[k] - k < last.x + last.y)
+            last = (struct point){ s->backward[k], s->backward[k] - k };
+    const ptrdiff_t forward_distance = first.x + first.y - b->x - b->y,
+                    backward_distance = b->x_end + b->y_end - last.x - last.y;
+    return forward_distance >= backward_distance ? first : last;
 }
 
 /* A point on a short way through the box, which neither begins nor ends with equal lines. It is no corner of it. */
-static struct point middle(const struct search *s, const struct box *b)
+static struct point find_middle_point(const struct search *s, const struct box *b)
 {
     const ptrdiff_t start = b->x - b->y, end = b->x_end - b->y_end;
     const bool odd = (start - end) % 2 != 0;
-    struct span forth = { start, start }, back = { end, end };
-    s->forth[start] = b->x;
-    s->back[end] = b->x_end;
-    for (ptrdiff_t steps = 1; steps <= STEPS; steps++) {
-        const struct span wider = span_of(b, start, steps);
-        for (ptrdiff_t k = wider.first; k <= wider.last; k += 2) {
-            const ptrdiff_t x = go_forth(s, b, forth, k);
-            s->forth[k] = x;
-            if (odd && x != NOWHERE && has(back, k) && s->back[k] != NOWHERE && s->back[k] <= x)
+    struct span forward = { start, start }, backward = { end, end };
+    s->forward[start] = b->x;
+    s->backward[end] = b->x_end;
+    for (ptrdiff_t steps = 1; steps <= MAX_STEPS; steps++) {
+        const struct span next_forward = reachable_diagonals(b, start, steps);
+        for (ptrdiff_t k = next_forward.first; k <= next_forward.last; k += 2) {
+            const ptrdiff_t x = step_forward(s, b, forward, k);
+            s->forward[k] = x;
+            if (odd && x != NOWHERE && span_contains(backward, k) && s->backward[k] != NOWHERE && s->backward[k] <= x)
                 return (struct point){ x, x - k };
         }
-        forth = wider;
-        const struct span longer = span_of(b, end, steps);
-        for (ptrdiff_t k = longer.first; k <= longer.last; k += 2) {
-            const ptrdiff_t x = go_back(s, b, back, k);
-            s->back[k] = x;
-            if (!odd && x != NOWHERE && has(forth, k) && s->forth[k] >= x)
+        forward = next_forward;
+        const struct span next_backward = reachable_diagonals(b, end, steps);
+        for (ptrdiff_t k = next_backward.first; k <= next_backward.last; k += 2) {
+            const ptrdiff_t x = step_backward(s, b, backward, k);
+            s->backward[k] = x;
+            if (!odd && x != NOWHERE && span_contains(forward, k) && s->forward[k] >= x)
                 return (struct point){ x, x - k };
         }
-        back = longer;
+        backward = next_backward;
     }
-    return farthest(s, b, forth, back);
+    return find_farthest_point(s, b, forward, backward);
 }
 
-static void compare(const struct search *s, struct box b)
+static void mark_changes(const struct search *s, struct box b)
 {
     for (;;) {
-        while (b.x < b.x_end && b.y < b.y_end && s->a->lines[b.x] == s->b->lines[b.y])
+        while (b.x < b.x_end && b.y < b.y_end && s->a->line_ids[b.x] == s->b->line_ids[b.y])
             b.x++, b.y++;
-        while (b.x < b.x_end && b.y < b.y_end && s->a->lines[b.x_end - 1] == s->b->lines[b.y_end - 1])
+        while (b.x < b.x_end && b.y < b.y_end && s->a->line_ids[b.x_end - 1] == s->b->line_ids[b.y_end - 1])
             b.x_end--, b.y_end--;
         if (b.x == b.x_end || b.y == b.y_end)
             break;
-        const struct point p = middle(s, &b);
+        const struct point p = find_middle_point(s, &b);
         const struct box before = { b.x, b.y, p.x, p.y }, after = { p.x, p.y, b.x_end, b.y_end };
         const bool longer = p.x - b.x + p.y - b.y > b.x_end - p.x + b.y_end - p.y;
-        compare(s, longer ? after : before); /* the shorter one, so that calls do not go deep */
+        mark_changes(s, longer ? after : before); /* the shorter one, so that calls do not go deep */
         b = longer ? before : after;
     }
     for (; b.x < b.x_end; b.x++)
-        s->a->changed[s->a->at[b.x]] = true;
+        s->a->changed[s->a->indexes[b.x]] = true;
     for (; b.y < b.y_end; b.y++)
-        s->b->changed[s->b->at[b.y]] = true;
+        s->b->changed[s->b->indexes[b.y]] = true;
 }
 
-static struct text text_of(size_t n)
+static struct text alloc_text(size_t n)
 {
-    return (struct text){ .lines = KAP_ARRAY(uint32_t, n + 1),
-                          .at = KAP_ARRAY(size_t, n + 1),
+    return (struct text){ .line_ids = KAP_ARRAY(uint32_t, n + 1),
+                          .indexes = KAP_ARRAY(size_t, n + 1),
                           .changed = KAP_ARRAY(bool, n + 1) };
 }
 
 static void free_text(struct text *t)
 {
-    kap_free(t->lines);
-    kap_free(t->at);
+    kap_free(t->line_ids);
+    kap_free(t->indexes);
     kap_free(t->changed);
 }
 
 static void add_line(struct text *t, size_t at, uint32_t number)
 {
-    t->at[t->n] = at;
-    t->lines[t->n++] = number;
+    t->indexes[t->n] = at;
+    t->line_ids[t->n++] = number;
 }
 
 /* Lines that only one text has are removed or added in any case; the others get numbers. */
 static void number_lines(const struct kap_lines *before, const struct kap_lines *after, struct text *a, struct text *b)
 {
     struct kap_map *numbers = kap_map_new();
-    KAP_AUTO_FREE uint32_t *of = KAP_ARRAY(uint32_t, before->n + 1);
+    KAP_AUTO_FREE uint32_t *before_ids = KAP_ARRAY(uint32_t, before->n + 1);
     KAP_AUTO_FREE bool *in_both = KAP_ARRAY(bool, before->n + 1);
     for (size_t i = 0; i < before->n; i++) {
-        of[i] = (uint32_t)(uintptr_t)kap_map_get(numbers, before->v[i]);
-        if (!of[i]) {
-            of[i] = (uint32_t)kap_map_len(numbers) + 1;
-            kap_map_put(numbers, before->v[i], (void *)(uintptr_t)of[i]);
+        before_ids[i] = (uint32_t)(uintptr_t)kap_map_get(numbers, before->v[i]);
+        if (!before_ids[i]) {
+            before_ids[i] = (uint32_t)kap_map_len(numbers) + 1;
+            kap_map_put(numbers, before->v[i], (void *)(uintptr_t)before_ids[i]);
         }
     }
     for (size_t i = 0; i < after->n; i++) {
@@ -198,8 +200,8 @@ static void number_lines(const struct kap_lines *before, const struct kap_lines 
         in_both[number] = true;
     }
     for (size_t i = 0; i < before->n; i++) {
-        if (in_both[of[i]])
-            add_line(a, i, of[i]);
+        if (in_both[before_ids[i]])
+            add_line(a, i, before_ids[i]);
         else
             a->changed[i] = true;
     }
@@ -208,56 +210,57 @@ static void number_lines(const struct kap_lines *before, const struct kap_lines 
 
 /* --- what is shown of them --- */
 
-static void add(struct kap_diff *d, char sign, struct kap_str line)
+static void add_diff_line(struct kap_diff *d, char sign, struct kap_str line)
 {
     d->v[d->n++] = (struct kap_diff_line){ sign, line };
 }
 
-static struct kap_diff all_lines(const struct kap_lines *before, const struct kap_lines *after, const struct text *a,
-                                 const struct text *b)
+static struct kap_diff list_all_lines(const struct kap_lines *before, const struct kap_lines *after,
+                                      const struct text *a, const struct text *b)
 {
     struct kap_diff d = { .v = KAP_ARRAY(struct kap_diff_line, before->n + after->n + 1) };
     for (size_t i = 0, k = 0; i < before->n || k < after->n; i++, k++) {
         for (; i < before->n && a->changed[i]; i++)
-            add(&d, '-', before->v[i]);
+            add_diff_line(&d, '-', before->v[i]);
         for (; k < after->n && b->changed[k]; k++)
-            add(&d, '+', after->v[k]);
+            add_diff_line(&d, '+', after->v[k]);
         if (i < before->n)
-            add(&d, ' ', before->v[i]);
+            add_diff_line(&d, ' ', before->v[i]);
     }
     return d;
 }
 
 /* Leaves out what is far from a change. */
-static void shorten(struct kap_diff *d, size_t around)
+static void omit_distant_lines(struct kap_diff *d, size_t around)
 {
     const size_t n = d->n;
-    size_t before = SIZE_MAX, behind = 0; /* the changes next to a line */
+    size_t previous_change = SIZE_MAX, next_change = 0; /* the changes next to a line */
     d->n = 0;
     for (size_t i = 0; i < n; i++) {
         const struct kap_diff_line line = d->v[i];
-        behind = KAP_MAX(behind, i);
-        while (behind < n && d->v[behind].sign == ' ')
-            behind++;
-        if (behind == i)
-            before = i;
-        if ((before != SIZE_MAX && i - before <= around) || (behind < n && behind - i <= around))
-            add(d, line.sign, line.text);
+        next_change = KAP_MAX(next_change, i);
+        while (next_change < n && d->v[next_change].sign == ' ')
+            next_change++;
+        if (next_change == i)
+            previous_change = i;
+        if ((previous_change != SIZE_MAX && i - previous_change <= around) ||
+            (next_change < n && next_change - i <= around))
+            add_diff_line(d, line.sign, line.text);
         else if (d->n == 0 || d->v[d->n - 1].sign != '@')
-            add(d, '@', KAP_STR(""));
+            add_diff_line(d, '@', KAP_STR(""));
     }
 }
 
 struct kap_diff kap_diff(const struct kap_lines *before, const struct kap_lines *after, size_t around)
 {
-    struct text a = text_of(before->n), b = text_of(after->n);
+    struct text a = alloc_text(before->n), b = alloc_text(after->n);
     number_lines(before, after, &a, &b);
     const size_t diagonals = (size_t)(a.n + b.n) + 1;
-    KAP_AUTO_FREE ptrdiff_t *places = KAP_ARRAY(ptrdiff_t, 2 * diagonals);
-    const struct search s = { &a, &b, places + b.n, places + diagonals + b.n };
-    compare(&s, (struct box){ 0, 0, a.n, b.n });
-    struct kap_diff d = all_lines(before, after, &a, &b);
-    shorten(&d, around);
+    KAP_AUTO_FREE ptrdiff_t *farthest_x = KAP_ARRAY(ptrdiff_t, 2 * diagonals);
+    const struct search s = { &a, &b, farthest_x + b.n, farthest_x + diagonals + b.n };
+    mark_changes(&s, (struct box){ 0, 0, a.n, b.n });
+    struct kap_diff d = list_all_lines(before, after, &a, &b);
+    omit_distant_lines(&d, around);
     if (d.n == 1 && d.v[0].sign == '@')
         d.n = 0;
     free_text(&a);

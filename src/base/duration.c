@@ -25,7 +25,7 @@ static bool is_digit(char c)
 }
 
 /* The longest unit that s starts with; NULL: none. */
-static const struct unit *unit_at(struct kap_str s, const struct unit *units, size_t n)
+static const struct unit *match_unit(struct kap_str s, const struct unit *units, size_t n)
 {
     const struct unit *best = NULL;
     for (size_t i = 0; i < n; i++)
@@ -50,7 +50,8 @@ enum kap_status kap_duration_parse_influx(struct kap_str s, int64_t *ret_ns, str
         int64_t count, part;
         if (digits == 0 || !kap_str_to_i64(kap_strn(s.p, digits), &count))
             return kap_fail(err, KAP_EINVAL, "invalid duration");
-        const struct unit *unit = unit_at(kap_strn(s.p + digits, s.n - digits), influx_units, KAP_COUNT(influx_units));
+        const struct unit *unit = match_unit(kap_strn(s.p + digits, s.n - digits), influx_units,
+                                             KAP_COUNT(influx_units));
         if (!unit)
             return kap_fail(err, KAP_EINVAL, "invalid duration");
         if (__builtin_mul_overflow(count, unit->ns, &part) || __builtin_add_overflow(total, part, &total))
@@ -78,7 +79,7 @@ static bool add_go_part(struct kap_str *s, int64_t *total)
                 fraction = fraction * 10 + (s->p[i] - '0');
                 scale *= 10;
             }
-    const struct unit *unit = unit_at(kap_strn(s->p + i, s->n - i), go_units, KAP_COUNT(go_units));
+    const struct unit *unit = match_unit(kap_strn(s->p + i, s->n - i), go_units, KAP_COUNT(go_units));
     if (digits == 0 || !unit || __builtin_mul_overflow(count, unit->ns, &ns) ||
         __builtin_add_overflow(ns, (int64_t)((double)fraction * ((double)unit->ns / scale)), &ns) ||
         __builtin_add_overflow(*total, ns, total))
@@ -111,7 +112,7 @@ enum kap_status kap_duration_parse_go(struct kap_str s, int64_t *ret_ns, struct 
             unit++;
         if (i > 0 && unit == 0)
             return kap_fail(err, KAP_EINVAL, "time: missing unit in duration \"%.*s\"", KAP_STR_ARG(whole));
-        if (i > 0 && !unit_at(kap_strn(s.p + i, unit), go_units, KAP_COUNT(go_units)))
+        if (i > 0 && !match_unit(kap_strn(s.p + i, unit), go_units, KAP_COUNT(go_units)))
             return kap_fail(err, KAP_EINVAL, "time: unknown unit \"%.*s\" in duration \"%.*s\"", (int)unit, s.p + i,
                             KAP_STR_ARG(whole));
         return kap_fail(err, KAP_EINVAL, "time: invalid duration \"%.*s\"", KAP_STR_ARG(whole));
@@ -122,7 +123,7 @@ enum kap_status kap_duration_parse_go(struct kap_str s, int64_t *ret_ns, struct 
 
 void kap_duration_format_influx(struct kap_buf *b, int64_t ns)
 {
-    static const struct unit down[] = {
+    static const struct unit largest_first[] = {
         { { "w", 1 }, 7 * 24 * KAP_HOUR }, { { "d", 1 }, 24 * KAP_HOUR }, { { "h", 1 }, KAP_HOUR },
         { { "m", 1 }, KAP_MINUTE },        { { "s", 1 }, KAP_S },         { { "ms", 2 }, KAP_MS },
     };
@@ -130,10 +131,10 @@ void kap_duration_format_influx(struct kap_buf *b, int64_t ns)
         kap_buf_adds(b, "0s");
         return;
     }
-    for (size_t i = 0; i < KAP_COUNT(down); i++) {
-        if (ns % down[i].ns == 0) {
-            kap_number_i64(b, ns / down[i].ns);
-            kap_buf_add(b, down[i].text);
+    for (size_t i = 0; i < KAP_COUNT(largest_first); i++) {
+        if (ns % largest_first[i].ns == 0) {
+            kap_number_i64(b, ns / largest_first[i].ns);
+            kap_buf_add(b, largest_first[i].text);
             return;
         }
     }

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void mark_cut(char *msg, size_t size, int wanted)
+static void mark_truncated(char *msg, size_t size, int wanted)
 {
     if (wanted >= 0 && (size_t)wanted >= size)
         memcpy(msg + kap_utf8_cut(kap_strn(msg, size - 1), size - 4).n, "...", 4);
@@ -19,7 +19,7 @@ enum kap_status kap_vfail(struct kap_error *err, enum kap_status status, const c
 {
     if (err) {
         err->status = status;
-        mark_cut(err->msg, sizeof err->msg, vsnprintf(err->msg, sizeof err->msg, fmt, ap));
+        mark_truncated(err->msg, sizeof err->msg, vsnprintf(err->msg, sizeof err->msg, fmt, ap));
     }
     return status;
 }
@@ -43,7 +43,7 @@ enum kap_status kap_wrap(struct kap_error *err, const char *fmt, ...)
     const int n = vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
     if (n > 0 && (size_t)n < sizeof text)
-        mark_cut(text, sizeof text, n + snprintf(text + n, sizeof text - (size_t)n, ": %s", err->msg));
+        mark_truncated(text, sizeof text, n + snprintf(text + n, sizeof text - (size_t)n, ": %s", err->msg));
     memcpy(err->msg, text, sizeof text);
     return err->status;
 }

@@ -3,18 +3,18 @@
 
 size_t kap_escape(struct kap_buf *b, struct kap_str s, const struct kap_escapes *how)
 {
-    enum { PIECE = 128, BLOCK = 16, EACH = sizeof how->texts[0] };
+    enum { PIECE_BYTES = 128, BLOCK_BYTES = 16, ENTRY_BYTES = sizeof how->texts[0] };
     size_t i = 0;
     bool stop = false;
     while (i < s.n && !stop) {
-        const size_t end = KAP_MIN(s.n, i + PIECE);
-        char piece[PIECE * EACH + 2 * BLOCK], *to = piece;
+        const size_t end = KAP_MIN(s.n, i + PIECE_BYTES);
+        char piece[PIECE_BYTES * ENTRY_BYTES + 2 * BLOCK_BYTES], *to = piece;
         while (i < end) {
-            if (s.n - i >= BLOCK) {
+            if (s.n - i >= BLOCK_BYTES) {
                 const size_t n = kap_copy_common(to, s.p + i);
                 to += n;
                 i += n;
-                if (n == BLOCK)
+                if (n == BLOCK_BYTES)
                     continue;
             }
             const unsigned char c = (unsigned char)s.p[i];
@@ -22,7 +22,7 @@ size_t kap_escape(struct kap_buf *b, struct kap_str s, const struct kap_escapes 
             stop = kind == KAP_ESCAPE_STOP;
             if (stop)
                 break;
-            memcpy(to, &how->texts[kind], EACH);
+            memcpy(to, &how->texts[kind], ENTRY_BYTES);
             *to = kind ? *to : (char)c;
             to += how->texts[kind].n;
             i++;

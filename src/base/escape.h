@@ -22,7 +22,7 @@ struct kap_escapes {
 
 #ifdef __SSE2__
 /* Those of 16 bytes that a table may replace, as bits. */
-static inline unsigned kap_others_of(__m128i v)
+static inline unsigned kap_find_special_bytes(__m128i v)
 {
     const __m128i low = _mm_cmplt_epi8(v, _mm_set1_epi8(',')); /* signed: UTF-8 as well */
     const __m128i space = _mm_cmpeq_epi8(v, _mm_set1_epi8(' '));
@@ -36,8 +36,8 @@ static inline size_t kap_copy_common(char *to, const char *from)
 {
     const __m128i v = _mm_loadu_si128((const void *)from);
     _mm_storeu_si128((void *)to, v);
-    const unsigned others = kap_others_of(v);
-    return others ? (size_t)__builtin_ctz(others) : 16;
+    const unsigned special = kap_find_special_bytes(v);
+    return special ? (size_t)__builtin_ctz(special) : 16;
 }
 
 /* False: there are others. What is copied twice, where two blocks overlap, does no harm. */
@@ -54,13 +54,13 @@ static inline bool kap_copy_all_common(char *to, struct kap_str s)
         const __m128i first = _mm_loadl_epi64((const void *)s.p), last = _mm_loadl_epi64((const void *)(s.p + s.n - 8));
         _mm_storel_epi64((void *)to, first);
         _mm_storel_epi64((void *)(to + s.n - 8), last);
-        return !kap_others_of(_mm_unpacklo_epi64(first, last));
+        return !kap_find_special_bytes(_mm_unpacklo_epi64(first, last));
     }
     if (s.n >= 4) {
         const __m128i first = _mm_loadu_si32(s.p), last = _mm_loadu_si32(s.p + s.n - 4);
         _mm_storeu_si32(to, first);
         _mm_storeu_si32(to + s.n - 4, last);
-        return !kap_others_of(_mm_shuffle_epi32(_mm_unpacklo_epi32(first, last), _MM_SHUFFLE(1, 0, 1, 0)));
+        return !kap_find_special_bytes(_mm_shuffle_epi32(_mm_unpacklo_epi32(first, last), _MM_SHUFFLE(1, 0, 1, 0)));
     }
     return false;
 }

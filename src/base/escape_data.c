@@ -7,15 +7,15 @@
 #include <strings.h>
 
 /* A single character is no markup by itself; as a value, like the "<" of a comparison, it would be found in the author's. */
-enum { VALUE_MIN = 2 };
+enum { VALUE_MIN_BYTES = 2 };
 
-static bool begins(struct kap_str s, const char *mark)
+static bool has_prefix_nocase(struct kap_str s, const char *prefix)
 {
-    const size_t n = strlen(mark);
-    return s.n >= n && strncasecmp(s.p, mark, n) == 0;
+    const size_t n = strlen(prefix);
+    return s.n >= n && strncasecmp(s.p, prefix, n) == 0;
 }
 
-static struct kap_str from(struct kap_str s, size_t at)
+static struct kap_str slice_from(struct kap_str s, size_t at)
 {
     return kap_strn(s.p + at, s.n - at);
 }
@@ -41,30 +41,30 @@ static bool *find_values(struct kap_str text, size_t first, size_t end, const st
         size_t at = 0;
         while (at < value.n && !(value.p[at] && strchr(chars, value.p[at])))
             at++;
-        if (at == value.n || value.n < VALUE_MIN)
+        if (at == value.n || value.n < VALUE_MIN_BYTES)
             continue;
         value = fold_case(value, arena);
-        struct kap_str rest = from(kap_strn(text.p, end), first);
+        struct kap_str rest = slice_from(kap_strn(text.p, end), first);
         for (const char *found; (found = memmem(rest.p, rest.n, value.p, value.n)) != NULL;) {
-            const size_t place = (size_t)(found - text.p);
+            const size_t offset = (size_t)(found - text.p);
             if (!is_data)
                 is_data = kap_arena_alloc(arena, text.n);
-            memset(is_data + place, true, value.n);
-            rest = from(kap_strn(text.p, end), place + value.n);
+            memset(is_data + offset, true, value.n);
+            rest = slice_from(kap_strn(text.p, end), offset + value.n);
         }
     }
     return is_data;
 }
 
-static const struct kap_markup_escape *mark_at(struct kap_str rest, const struct kap_markup_escape *marks)
+static const struct kap_markup_escape *match_markup(struct kap_str rest, const struct kap_markup_escape *marks)
 {
-    while (marks->text && !begins(rest, marks->text))
+    while (marks->text && !has_prefix_nocase(rest, marks->text))
         marks++;
     return marks->text ? marks : NULL;
 }
 
-struct kap_str kap_from_data_text(struct kap_str text, const struct kap_str *values, size_t n,
-                                  const struct kap_markup_escape *marks, struct kap_arena *arena)
+struct kap_str kap_escape_data_in_text(struct kap_str text, const struct kap_str *values, size_t n,
+                                       const struct kap_markup_escape *marks, struct kap_arena *arena)
 {
     char chars[16] = "";
     for (size_t i = 0; marks[i].text && i + 1 < sizeof chars; i++)
@@ -74,9 +74,9 @@ struct kap_str kap_from_data_text(struct kap_str text, const struct kap_str *val
         return text;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     for (size_t i = 0; i < text.n; i++) {
-        const struct kap_markup_escape *mark = is_data[i] ? mark_at(from(text, i), marks) : NULL;
+        const struct kap_markup_escape *mark = is_data[i] ? match_markup(slice_from(text, i), marks) : NULL;
         if (mark)
-            kap_buf_adds(&out, mark->instead);
+            kap_buf_adds(&out, mark->replacement);
         else
             kap_buf_addc(&out, text.p[i]);
     }
@@ -100,7 +100,7 @@ static bool is_dot_segment(struct kap_str url, size_t at)
 }
 
 /* How long the end of a template is that no data change. */
-static size_t after_last_action(struct kap_str pattern)
+static size_t literal_suffix_length(struct kap_str pattern)
 {
     size_t at = pattern.n;
     while (at >= 2 && memcmp(pattern.p + at - 2, "}}", 2) != 0)
@@ -108,14 +108,15 @@ static size_t after_last_action(struct kap_str pattern)
     return at >= 2 ? pattern.n - at : 0;
 }
 
-struct kap_str kap_from_data_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values, size_t n,
-                                 struct kap_arena *arena)
+struct kap_str kap_escape_data_in_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values,
+                                      size_t n, struct kap_arena *arena)
 {
     const char *action = memmem(pattern.p, pattern.n, "{{", 2);
-    const size_t before = action ? (size_t)(action - pattern.p) : pattern.n, behind = after_last_action(pattern);
-    if (!action || !kap_url_split(kap_strn(pattern.p, before)).has_scheme || url.n < before + behind)
+    const size_t prefix_bytes = action ? (size_t)(action - pattern.p) : pattern.n,
+                 suffix_bytes = literal_suffix_length(pattern);
+    if (!action || !kap_url_split(kap_strn(pattern.p, prefix_bytes)).has_scheme || url.n < prefix_bytes + suffix_bytes)
         return url;
-    const bool *is_data = find_values(url, before, url.n - behind, values, n, "/\\?#&%@.", arena);
+    const bool *is_data = find_values(url, prefix_bytes, url.n - suffix_bytes, values, n, "/\\?#&%@.", arena);
     if (!is_data)
         return url;
     KAP_AUTO_BUF struct kap_buf out = { 0 };

@@ -9,16 +9,16 @@
 
 /* What a service takes for markup: "<!", "@here", "](", in any case. */
 struct kap_markup_escape {
-    const char *text;    /* NULL: the end of a list */
-    const char *instead; /* of its first character */
+    const char *text;        /* NULL: the end of a list */
+    const char *replacement; /* of its first character */
 };
 
 /* `values`: all that came from data. */
-struct kap_str kap_from_data_text(struct kap_str text, const struct kap_str *values, size_t n,
-                                  const struct kap_markup_escape *marks, struct kap_arena *arena);
+struct kap_str kap_escape_data_in_text(struct kap_str text, const struct kap_str *values, size_t n,
+                                       const struct kap_markup_escape *marks, struct kap_arena *arena);
 /* The same for a URL. Each value stays within the segment, parameter or host that `pattern`, the template, puts it into. Where the
  * template does not even name the scheme, data are meant to choose the URL. */
-struct kap_str kap_from_data_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values, size_t n,
-                                 struct kap_arena *arena);
+struct kap_str kap_escape_data_in_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values,
+                                      size_t n, struct kap_arena *arena);
 
 #endif

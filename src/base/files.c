@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static enum kap_status make_one(const char *path, unsigned mode, struct kap_error *err)
+static enum kap_status make_one_folder(const char *path, unsigned mode, struct kap_error *err)
 {
     return mkdir(path, mode) == 0 || errno == EEXIST
                ? KAP_OK
@@ -18,15 +18,15 @@ static enum kap_status make_one(const char *path, unsigned mode, struct kap_erro
 
 enum kap_status kap_make_folder(const char *path, unsigned mode, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *above = kap_strdup(path);
-    for (char *p = above + (*above == '/'); *p; p++) {
+    KAP_AUTO_FREE char *parent = kap_strdup(path);
+    for (char *p = parent + (*parent == '/'); *p; p++) {
         if (*p != '/')
             continue;
         *p = '\0';
-        KAP_TRY(make_one(above, 0755, err));
+        KAP_TRY(make_one_folder(parent, 0755, err));
         *p = '/';
     }
-    return make_one(path, mode, err);
+    return make_one_folder(path, mode, err);
 }
 
 void kap_make_private(const char *path)
@@ -43,7 +43,7 @@ static char *folder_of(const char *path)
     return name ? kap_strndup(path, (size_t)(name - path) + 1) : kap_strdup(".");
 }
 
-void kap_give_to_folder(int fd, const char *path)
+void kap_chown_like_folder(int fd, const char *path)
 {
     struct stat st;
     KAP_AUTO_FREE char *folder = folder_of(path);
@@ -58,7 +58,7 @@ FILE *kap_create_private(const char *path)
     if (fd < 0)
         return NULL;
     (void)fchmod(fd, 0600);
-    kap_give_to_folder(fd, path);
+    kap_chown_like_folder(fd, path);
     FILE *f = fdopen(fd, "wb");
     if (f == NULL)
         close(fd);
@@ -66,26 +66,26 @@ FILE *kap_create_private(const char *path)
 }
 
 /* Syncs and closes a file that was created, or not (NULL). After a failure it is removed, and errno says why. */
-static bool complete(FILE *f, bool is_written, const char *path)
+static bool finish_file(FILE *f, bool is_written, const char *path)
 {
     const bool is_synced = f && is_written && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    const int why = errno;
+    const int saved_errno = errno;
     if (f)
         fclose(f);
     if (f && !is_synced)
         (void)unlink(path);
-    errno = why;
+    errno = saved_errno;
     return is_synced;
 }
 
 enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", path), *folder = folder_of(path);
-    FILE *f = kap_create_private(fresh);
-    if (complete(f, f && fwrite(bytes.p, 1, bytes.n, f) == bytes.n, fresh) && rename(fresh, path) == 0)
+    KAP_AUTO_FREE char *temp_path = kap_asprintf("%s.new", path), *folder = folder_of(path);
+    FILE *f = kap_create_private(temp_path);
+    if (finish_file(f, f && fwrite(bytes.p, 1, bytes.n, f) == bytes.n, temp_path) && rename(temp_path, path) == 0)
         return kap_folder_sync(folder, err);
     (void)kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
-    (void)unlink(fresh);
+    (void)unlink(temp_path);
     return KAP_EIO;
 }
 
@@ -99,7 +99,7 @@ enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error
     bool ok = out != NULL;
     for (size_t n; ok && (n = fread(block, 1, sizeof block, in)) > 0;)
         ok = fwrite(block, 1, n, out) == n;
-    const enum kap_status st = complete(out, ok && !ferror(in), to)
+    const enum kap_status st = finish_file(out, ok && !ferror(in), to)
                                    ? KAP_OK
                                    : kap_fail(err, KAP_EIO, "cannot write %s: %s", to, strerror(errno));
     fclose(in);
@@ -147,14 +147,14 @@ void kap_close(int *fd)
     *fd = -1;
 }
 
-char *kap_place_of(const char *path)
+char *kap_resolve_file_to_replace(const char *path)
 {
     struct stat st;
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
         return NULL;
-    char *end = realpath(path, NULL), *place = kap_strdup(end ? end : path);
-    free(end);
-    return place;
+    char *resolved = realpath(path, NULL), *result = kap_strdup(resolved ? resolved : path);
+    free(resolved);
+    return result;
 }
 
 void kap_open_standard_streams(void)

@@ -13,10 +13,10 @@ enum kap_status kap_make_folder(const char *path, unsigned mode, struct kap_erro
  * does not exist stay as they are. */
 void kap_make_private(const char *path);
 /* What root makes in a folder of the server's user, as `kapacitord restore` may, is for that user. */
-void kap_give_to_folder(int fd, const char *path);
+void kap_chown_like_folder(int fd, const char *path);
 /* The file that a path leads to, for one that is written beside it and then takes its place: a symbolic link stays one. The
  * caller's. NULL: there is a device, a pipe or a folder, which nothing may take the place of. */
-char *kap_place_of(const char *path);
+char *kap_resolve_file_to_replace(const char *path);
 /* For the start of a program: where standard input or output are closed, the next file or connection would be taken for them. */
 void kap_open_standard_streams(void);
 /* Creates an empty file that only this user can read. NULL: see errno. */

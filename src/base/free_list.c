@@ -5,35 +5,35 @@
 
 #include <stdbool.h>
 
-enum { STEP_BYTES = 256, LINE_BYTES = 64, MOST = 1024 };
+enum { STEP_BYTES = 256, CACHE_LINE_BYTES = 64, MAX_CACHED = 1024 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-static const bool spares = false; /* so that use after the end is noticed */
+static const bool is_caching_enabled = false; /* so that use after the end is noticed */
 #else
 static const bool spares = true;
 #endif
 
-static size_t class_of(size_t bytes)
+static size_t size_class_of(size_t bytes)
 {
     return bytes ? (bytes - 1) / STEP_BYTES : 0;
 }
 
 void *kap_free_list_take(struct kap_free_list *s, size_t bytes)
 {
-    const size_t size_class = class_of(bytes);
+    const size_t size_class = size_class_of(bytes);
     void *piece = size_class < KAP_FREE_LIST_CLASSES ? s->first[size_class] : NULL;
     if (!piece)
         return kap_alloc((size_class + 1) * STEP_BYTES);
     s->first[size_class] = *(void **)piece;
     s->n--;
-    for (size_t i = 0; s->first[size_class] && i < (size_class + 1) * STEP_BYTES; i += LINE_BYTES)
+    for (size_t i = 0; s->first[size_class] && i < (size_class + 1) * STEP_BYTES; i += CACHE_LINE_BYTES)
         kap_prefetch_for_write((char *)s->first[size_class] + i);
     return piece;
 }
 
 void kap_free_list_give(struct kap_free_list *s, void *piece, size_t bytes)
 {
-    const size_t size_class = class_of(bytes);
-    if (!spares || size_class >= KAP_FREE_LIST_CLASSES || s->n >= MOST) {
+    const size_t size_class = size_class_of(bytes);
+    if (!is_caching_enabled || size_class >= KAP_FREE_LIST_CLASSES || s->n >= MAX_CACHED) {
         kap_free(piece);
         return;
     }

@@ -75,13 +75,13 @@ static void add_nsec(struct kap_buf *b, int nsec, int digits, bool trim, char po
 }
 
 /* The digits of a second in place of those that stand there; what int64 nanoseconds can say is of the years 1677 to 2262. */
-static void set_second(char text[], struct kap_civil c)
+static void write_date_time_digits(char text[], struct kap_civil c)
 {
     const int pairs[] = { (int)c.year / 100, (int)c.year % 100, c.month, c.day, c.hour, c.minute, c.second };
-    static const uint8_t places[] = { 0, 2, 5, 8, 11, 14, 17 };
+    static const uint8_t offsets[] = { 0, 2, 5, 8, 11, 14, 17 };
     for (size_t i = 0; i < KAP_COUNT(pairs); i++) {
-        text[places[i]] = (char)('0' + pairs[i] / 10);
-        text[places[i] + 1] = (char)('0' + pairs[i] % 10);
+        text[offsets[i]] = (char)('0' + pairs[i] / 10);
+        text[offsets[i] + 1] = (char)('0' + pairs[i] % 10);
     }
 }
 
@@ -94,7 +94,7 @@ void kap_time_rfc3339nano(struct kap_buf *b, int64_t time_ns)
     } last = { 0, "1970-01-01T00:00:00" };
     const int64_t second = floor_div(time_ns, KAP_S);
     if (second != last.second)
-        set_second(last.text, kap_civil(time_ns));
+        write_date_time_digits(last.text, kap_civil(time_ns));
     last.second = second;
     kap_buf_addn(b, last.text, sizeof last.text - 1);
     if (time_ns % KAP_S)
@@ -193,7 +193,7 @@ static bool starts_lower(struct kap_str s)
 }
 
 /* The layout element that s starts with, or -1. */
-static int chunk_at(struct kap_str s)
+static int match_chunk(struct kap_str s)
 {
     for (size_t i = 0; i < KAP_COUNT(chunks); i++) {
         const struct kap_str text = kap_str(chunks[i].text);
@@ -261,7 +261,7 @@ static void add_chunk(struct kap_buf *b, enum chunk chunk, const struct kap_civi
 }
 
 /* ".000" or ",999" followed by no digit: the number of digits, else 0. */
-static size_t fraction_at(struct kap_str s)
+static size_t match_fraction(struct kap_str s)
 {
     if (s.n < 2 || (s.p[0] != '.' && s.p[0] != ',') || (s.p[1] != '0' && s.p[1] != '9'))
         return 0;
@@ -275,8 +275,8 @@ void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layo
 {
     while (layout.n) {
         size_t used = 1;
-        const size_t digits = fraction_at(layout);
-        const int i = chunk_at(layout);
+        const size_t digits = match_fraction(layout);
+        const int i = match_chunk(layout);
         if (digits) {
             add_nsec(b, c.nsec, (int)KAP_MIN(digits, 9), layout.p[1] == '9', layout.p[0]);
             used = digits + 1;
@@ -302,7 +302,7 @@ void kap_time_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
 
 /* Go counts from the year 1; what matters is that instant's remainder, which whole seconds and their parts give without long
  * division. */
-static int64_t since_year_one(int64_t t_ns, int64_t d_ns)
+static int64_t remainder_since_year_one(int64_t t_ns, int64_t d_ns)
 {
     const int64_t epoch_s = 62135596800;
     uint64_t rest = 0;
@@ -317,14 +317,14 @@ static int64_t since_year_one(int64_t t_ns, int64_t d_ns)
 
 int64_t kap_time_truncate(int64_t t_ns, int64_t d_ns)
 {
-    return d_ns <= 0 ? t_ns : t_ns - since_year_one(t_ns, d_ns);
+    return d_ns <= 0 ? t_ns : t_ns - remainder_since_year_one(t_ns, d_ns);
 }
 
 int64_t kap_time_round(int64_t t_ns, int64_t d_ns)
 {
     if (d_ns <= 0)
         return t_ns;
-    const int64_t r = since_year_one(t_ns, d_ns);
+    const int64_t r = remainder_since_year_one(t_ns, d_ns);
     return r < d_ns - r ? t_ns - r : t_ns + (d_ns - r);
 }
 
@@ -437,11 +437,11 @@ enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct
     return KAP_OK;
 }
 
-#define ZONES "/usr/share/zoneinfo"
+#define ZONEINFO_FOLDER "/usr/share/zoneinfo"
 
 bool kap_time_zone_known(struct kap_str name)
 {
-    if (name.n == 0 || kap_str_is(name, "UTC") || kap_str_is(name, "Local") || access(ZONES, R_OK) != 0)
+    if (name.n == 0 || kap_str_is(name, "UTC") || kap_str_is(name, "Local") || access(ZONEINFO_FOLDER, R_OK) != 0)
         return true;
     struct kap_tz *tz = NULL;
     const bool known = kap_tz_new(name, &tz, NULL) == KAP_OK;

@@ -6,8 +6,8 @@
 #include <isa-l.h>
 #include <zlib.h>
 
-#define WINDOW (15 + 16) /* zlib: the largest window, with gzip's header */
-enum { LEVEL = 1, ROOM = 16384, PART_BYTES = 1 << 30 };
+#define GZIP_WINDOW_BITS (15 + 16) /* zlib: the largest window, with gzip's header */
+enum { LEVEL = 1, OUTPUT_STEP_BYTES = 16384, PART_BYTES = 1 << 30 };
 enum { PLAIN_HEADER_BYTES = 10, AT_BLOCK = 128 /* in zlib's data_type */ };
 
 struct kap_packer {
@@ -28,29 +28,29 @@ struct kap_packer *kap_packer_new(struct kap_buf *out)
     return p;
 }
 
-static void add(struct kap_packer *p, struct kap_str part, bool is_last)
+static void compress_part(struct kap_packer *p, struct kap_str part, bool is_last)
 {
     p->z.next_in = (uint8_t *)(uintptr_t)part.p;
     p->z.avail_in = (uint32_t)part.n;
     p->z.end_of_stream = is_last;
     do {
-        p->z.next_out = (uint8_t *)kap_buf_reserve(p->out, ROOM);
-        p->z.avail_out = ROOM;
+        p->z.next_out = (uint8_t *)kap_buf_reserve(p->out, OUTPUT_STEP_BYTES);
+        p->z.avail_out = OUTPUT_STEP_BYTES;
         (void)isal_deflate(&p->z); /* it only refuses wrong settings */
-        p->out->n += ROOM - p->z.avail_out;
+        p->out->n += OUTPUT_STEP_BYTES - p->z.avail_out;
     } while (p->z.avail_out == 0);
 }
 
 void kap_packer_add(struct kap_packer *p, struct kap_str part)
 {
     for (; part.n > PART_BYTES; part = kap_strn(part.p + PART_BYTES, part.n - PART_BYTES))
-        add(p, kap_strn(part.p, PART_BYTES), false);
-    add(p, part, false);
+        compress_part(p, kap_strn(part.p, PART_BYTES), false);
+    compress_part(p, part, false);
 }
 
 void kap_packer_end(struct kap_packer *p)
 {
-    add(p, KAP_STR(""), true);
+    compress_part(p, KAP_STR(""), true);
     kap_free(p->tables);
     kap_free(p);
 }
@@ -95,7 +95,7 @@ static void begin_member(struct kap_unpacker *u, struct kap_str *from)
         return;
     }
     u->header = (z_stream){ 0 };
-    u->is_in_header = inflateInit2(&u->header, WINDOW) == Z_OK;
+    u->is_in_header = inflateInit2(&u->header, GZIP_WINDOW_BITS) == Z_OK;
     if (!u->is_in_header)
         u->error = "gzip: out of memory";
 }
@@ -113,28 +113,28 @@ static void read_header(struct kap_unpacker *u, struct kap_str *from)
         inflateEnd(&u->header);
 }
 
-static size_t read_blocks(struct kap_unpacker *u, struct kap_str *from, char *to, size_t room)
+static size_t read_blocks(struct kap_unpacker *u, struct kap_str *from, char *to, size_t capacity)
 {
     const uint32_t n = (uint32_t)KAP_MIN(from->n, (size_t)PART_BYTES);
     u->z.next_in = (uint8_t *)(uintptr_t)from->p;
     u->z.avail_in = n;
     u->z.next_out = (uint8_t *)to;
-    u->z.avail_out = (uint32_t)room;
+    u->z.avail_out = (uint32_t)capacity;
     if (isal_inflate(&u->z) != ISAL_DECOMP_OK) {
         u->error = "gzip: invalid checksum";
         return 0;
     }
     *from = kap_strn(from->p + (n - u->z.avail_in), from->n - (n - u->z.avail_in));
-    return room - u->z.avail_out;
+    return capacity - u->z.avail_out;
 }
 
-size_t kap_unpacker_read(struct kap_unpacker *u, struct kap_str *from, char *to, size_t room)
+size_t kap_unpacker_read(struct kap_unpacker *u, struct kap_str *from, char *to, size_t capacity)
 {
-    assert(room <= UINT32_MAX);
+    assert(capacity <= UINT32_MAX);
     size_t n = 0;
-    for (bool goes_on = true; goes_on && n < room && !u->error; goes_on = from->n > 0) {
+    for (bool has_input = true; has_input && n < capacity && !u->error; has_input = from->n > 0) {
         if (!u->is_in_header && u->z.block_state != ISAL_BLOCK_FINISH)
-            n += read_blocks(u, from, to + n, room - n);
+            n += read_blocks(u, from, to + n, capacity - n);
         else if (from->n && u->is_in_header)
             read_header(u, from);
         else if (from->n)
@@ -153,14 +153,14 @@ bool kap_unpacker_is_complete(const struct kap_unpacker *u)
     return !u->error && u->z.block_state == ISAL_BLOCK_FINISH;
 }
 
-bool kap_gunzip(struct kap_str from, size_t most, struct kap_buf *to)
+bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)
 {
-    char *text = from.n && most < UINT32_MAX ? kap_buf_reserve(to, most + 1) : NULL;
+    char *text = from.n && max_bytes < UINT32_MAX ? kap_buf_reserve(to, max_bytes + 1) : NULL;
     if (!text)
         return false;
     struct kap_unpacker *u = kap_unpacker_new();
-    const size_t n = kap_unpacker_read(u, &from, text, most + 1);
-    const bool ok = n <= most && kap_unpacker_is_complete(u);
+    const size_t n = kap_unpacker_read(u, &from, text, max_bytes + 1);
+    const bool ok = n <= max_bytes && kap_unpacker_is_complete(u);
     kap_unpacker_free(u);
     to->n += ok ? n : 0;
     to->p[to->n] = '\0';

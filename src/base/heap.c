@@ -13,7 +13,7 @@ void kap_heap_done(struct kap_heap *h)
     h->n = h->cap = 0;
 }
 
-static void place(struct kap_heap *h, size_t i, void *item)
+static void store_item(struct kap_heap *h, size_t i, void *item)
 {
     h->items[i] = item;
     if (h->moved)
@@ -23,10 +23,10 @@ static void place(struct kap_heap *h, size_t i, void *item)
 static void sift_up(struct kap_heap *h, size_t i, void *item)
 {
     while (i > 0 && h->cmp(item, h->items[(i - 1) / 2]) < 0) {
-        place(h, i, h->items[(i - 1) / 2]);
+        store_item(h, i, h->items[(i - 1) / 2]);
         i = (i - 1) / 2;
     }
-    place(h, i, item);
+    store_item(h, i, item);
 }
 
 static void sift_down(struct kap_heap *h, size_t i, void *item)
@@ -39,10 +39,10 @@ static void sift_down(struct kap_heap *h, size_t i, void *item)
             child++;
         if (h->cmp(item, h->items[child]) <= 0)
             break;
-        place(h, i, h->items[child]);
+        store_item(h, i, h->items[child]);
         i = child;
     }
-    place(h, i, item);
+    store_item(h, i, item);
 }
 
 void kap_heap_push(struct kap_heap *h, void *item)

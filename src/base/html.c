@@ -17,7 +17,7 @@ void kap_html_text(struct kap_buf *out, struct kap_str s)
     }
 }
 
-void kap_html_span(struct kap_buf *out, int64_t ns)
+void kap_html_duration(struct kap_buf *out, int64_t ns)
 {
     const int64_t s = KAP_MAX(ns, 0) / KAP_S;
     if (s < 60)

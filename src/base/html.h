@@ -6,6 +6,6 @@
 #include "base/buf.h"
 
 void kap_html_text(struct kap_buf *out, struct kap_str s); /* also for attributes */
-void kap_html_span(struct kap_buf *out, int64_t ns);       /* "31 min" */
+void kap_html_duration(struct kap_buf *out, int64_t ns);   /* "31 min" */
 
 #endif

@@ -17,26 +17,27 @@
 #include <stdlib.h>
 #include <strings.h>
 
-static const char *environment(const char *one, const char *other)
+static const char *getenv_with_fallback(const char *name, const char *fallback)
 {
-    const char *value = getenv(one);
-    return value && *value ? value : getenv(other);
+    const char *value = getenv(name);
+    return value && *value ? value : getenv(fallback);
 }
 
 static bool is_port_of(struct kap_str port, const char *url)
 {
     CURLU *u = curl_url();
-    char *own = NULL;
-    const bool is = u && curl_url_set(u, CURLUPART_URL, url, CURLU_NON_SUPPORT_SCHEME) == CURLUE_OK &&
-                    curl_url_get(u, CURLUPART_PORT, &own, CURLU_DEFAULT_PORT) == CURLUE_OK && kap_str_is(port, own);
-    curl_free(own);
+    char *url_port = NULL;
+    const bool is_equal = u && curl_url_set(u, CURLUPART_URL, url, CURLU_NON_SUPPORT_SCHEME) == CURLUE_OK &&
+                          curl_url_get(u, CURLUPART_PORT, &url_port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+                          kap_str_is(port, url_port);
+    curl_free(url_port);
     curl_url_cleanup(u);
-    return is;
+    return is_equal;
 }
 
 /* An entry of no_proxy as Go programs read it, for libcurl: "*.example.com" is ".example.com", "host:8080" is about this port
  * alone. Empty: it is not about the URL. */
-static struct kap_str direct_host(struct kap_str entry, const char *url)
+static struct kap_str convert_no_proxy_entry(struct kap_str entry, const char *url)
 {
     if (entry.n > 2 && entry.p[0] == '*' && entry.p[1] == '.')
         entry = kap_strn(entry.p + 1, entry.n - 1);
@@ -45,14 +46,14 @@ static struct kap_str direct_host(struct kap_str entry, const char *url)
 }
 
 /* The hosts that are asked directly. */
-static void set_direct(CURL *h, const char *url)
+static void set_no_proxy(CURL *h, const char *url)
 {
-    const char *given = environment("no_proxy", "NO_PROXY");
+    const char *given = getenv_with_fallback("no_proxy", "NO_PROXY");
     KAP_AUTO_BUF struct kap_buf all = { 0 };
     for (const char *p = given ? given : ""; *p;) {
         p += strspn(p, ", ");
         const size_t n = strcspn(p, ", ");
-        const struct kap_str host = direct_host(kap_strn(p, n), url);
+        const struct kap_str host = convert_no_proxy_entry(kap_strn(p, n), url);
         if (kap_str_is(host, "*")) {
             curl_easy_setopt(h, CURLOPT_NOPROXY, "*");
             return;
@@ -178,8 +179,8 @@ void kap_http_follow(CURL *h)
  * of an address. */
 static void set_proxy(CURL *h, struct kap_str scheme)
 {
-    const char *given = kap_str_is_nocase(scheme, "http")    ? environment("http_proxy", "HTTP_PROXY")
-                        : kap_str_is_nocase(scheme, "https") ? environment("https_proxy", "HTTPS_PROXY")
+    const char *given = kap_str_is_nocase(scheme, "http")    ? getenv_with_fallback("http_proxy", "HTTP_PROXY")
+                        : kap_str_is_nocase(scheme, "https") ? getenv_with_fallback("https_proxy", "HTTPS_PROXY")
                                                              : NULL;
     const struct kap_str proxy = kap_str_trim(kap_str(given));
     KAP_AUTO_FREE char *address = proxy.n ? kap_strndup(proxy.p, proxy.n) : NULL;
@@ -195,7 +196,7 @@ void kap_http_url(CURL *h, struct kap_str url)
     kap_percent_encode(&b, parts.rest, KAP_URL_UNRESERVED "!#$&'()*+,/:;=?@[]", KAP_PERCENT_KEEP_ESCAPES);
     curl_easy_setopt(h, CURLOPT_URL, b.p ? b.p : "");
     set_proxy(h, parts.scheme);
-    set_direct(h, b.p ? b.p : "");
+    set_no_proxy(h, b.p ? b.p : "");
     /* libcurl also takes "host/path" and "http:/host" for HTTP. */
     if (!kap_str_is(parts.scheme, "smtp") && !kap_str_is(parts.scheme, "smtps"))
         kap_blocked_guard(h);
@@ -236,7 +237,7 @@ bool kap_http_is_page(struct kap_str body)
     return false;
 }
 
-struct kap_str kap_http_words(struct kap_str body)
+struct kap_str kap_http_error_text(struct kap_str body)
 {
     size_t from = 0;
     body = kap_str_trim(body);

@@ -41,7 +41,7 @@ CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel);
 /* Is it a web page, such as a login form or the error page of a proxy? Then the service itself did not answer. */
 bool kap_http_is_page(struct kap_str body);
 /* The readable text of an answer: a page's title, else its text. */
-struct kap_str kap_http_words(struct kap_str body);
+struct kap_str kap_http_error_text(struct kap_str body);
 /* Adds "Name: value". White space around the value is no part of it: secrets from files and texts from YAML blocks end
  * with a line end. One inside would begin another header, so it becomes a space. */
 struct curl_slist *kap_http_header(struct curl_slist *list, const char *line);

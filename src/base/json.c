@@ -11,7 +11,7 @@ void kap_json_init(struct kap_json *j, struct kap_buf *out, bool indent)
     j->first[0] = true;
 }
 
-static void newline(struct kap_json *j)
+static void add_newline(struct kap_json *j)
 {
     if (!j->indent)
         return;
@@ -21,7 +21,7 @@ static void newline(struct kap_json *j)
 }
 
 /* Before a value or a key: the comma and the line. */
-static void separate(struct kap_json *j)
+static void add_separator(struct kap_json *j)
 {
     if (j->after_key) {
         j->after_key = false;
@@ -31,22 +31,22 @@ static void separate(struct kap_json *j)
         kap_buf_addc(j->out, ',');
     j->first[j->depth] = false;
     if (j->depth > 0)
-        newline(j);
+        add_newline(j);
 }
 
-static void open(struct kap_json *j, char c)
+static void open_container(struct kap_json *j, char c)
 {
-    separate(j);
+    add_separator(j);
     kap_buf_addc(j->out, c);
     assert(j->depth + 1 < KAP_JSON_DEPTH);
     j->first[++j->depth] = true;
 }
 
-static void close(struct kap_json *j, char c)
+static void close_container(struct kap_json *j, char c)
 {
     const bool empty = j->first[j->depth--];
     if (!empty)
-        newline(j);
+        add_newline(j);
     kap_buf_addc(j->out, c);
 }
 
@@ -56,7 +56,7 @@ void kap_json_object(struct kap_json *j)
         kap_json_tree_open(j, json_object());
         return;
     }
-    open(j, '{');
+    open_container(j, '{');
 }
 
 void kap_json_object_end(struct kap_json *j)
@@ -65,7 +65,7 @@ void kap_json_object_end(struct kap_json *j)
         kap_json_tree_close(j);
         return;
     }
-    close(j, '}');
+    close_container(j, '}');
 }
 
 void kap_json_array(struct kap_json *j)
@@ -74,7 +74,7 @@ void kap_json_array(struct kap_json *j)
         kap_json_tree_open(j, json_array());
         return;
     }
-    open(j, '[');
+    open_container(j, '[');
 }
 
 void kap_json_array_end(struct kap_json *j)
@@ -83,25 +83,26 @@ void kap_json_array_end(struct kap_json *j)
         kap_json_tree_close(j);
         return;
     }
-    close(j, ']');
+    close_container(j, ']');
 }
 
 /* Control characters and what may not be UTF-8 are written one by one. */
-enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE, RETURN, TAB, LESS, GREATER, AND };
+enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE_FEED, RETURN, TAB, LESS, GREATER, AMPERSAND };
 #define STOP8 STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP
 #define STOP64 STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8
 #define CONTROLS \
-    STOP8, STOP, TAB, LINE, STOP, STOP, RETURN, STOP, STOP, STOP8, STOP8, [0x80] = STOP64, \
-                                                                          STOP64, ['"'] = QUOTE, ['\\'] = BACKSLASH
+    STOP8, STOP, TAB, LINE_FEED, STOP, STOP, RETURN, STOP, STOP, STOP8, \
+        STOP8, [0x80] = STOP64, STOP64, ['"'] = QUOTE, ['\\'] = BACKSLASH
 #define TEXTS \
     { \
         { "", 1 }, { "\\\"", 2 }, { "\\\\", 2 }, { "\\n", 2 }, { "\\r", 2 }, { "\\t", 2 }, { "\\u003c", 6 }, \
             { "\\u003e", 6 }, { "\\u0026", 6 }, \
     }
-static const struct kap_escapes plain = { { CONTROLS }, TEXTS };
-static const struct kap_escapes for_html = { { CONTROLS, ['<'] = LESS, ['>'] = GREATER, ['&'] = AND }, TEXTS };
+static const struct kap_escapes plain_escapes = { { CONTROLS }, TEXTS };
+static const struct kap_escapes html_escapes = { { CONTROLS, ['<'] = LESS, ['>'] = GREATER, ['&'] = AMPERSAND },
+                                                 TEXTS };
 
-static void add_u(struct kap_buf *out, uint32_t unit)
+static void add_unicode_escape(struct kap_buf *out, uint32_t unit)
 {
     static const char hex[] = "0123456789abcdef";
     const char text[] = { '\\', 'u', hex[unit >> 12 & 15], hex[unit >> 8 & 15], hex[unit >> 4 & 15], hex[unit & 15] };
@@ -124,12 +125,12 @@ static size_t add_runes(struct kap_buf *out, struct kap_str s)
         return same;
     }
     const bool control = (unsigned char)s.p[0] < 0x80;
-    add_u(out, control ? (unsigned char)s.p[0] : n ? rune : 0xfffd);
+    add_unicode_escape(out, control ? (unsigned char)s.p[0] : n ? rune : 0xfffd);
     return n ? n : 1;
 }
 
 /* Most texts are short and have nothing to escape. */
-static bool add_short(struct kap_buf *out, struct kap_str s, const struct kap_escapes *how)
+static bool try_add_short(struct kap_buf *out, struct kap_str s, const struct kap_escapes *how)
 {
     enum { SHORT = 64 };
     char *to = s.n <= SHORT ? kap_buf_reserve(out, s.n + 2) : NULL;
@@ -144,11 +145,11 @@ static bool add_short(struct kap_buf *out, struct kap_str s, const struct kap_es
 
 void kap_json_escape(struct kap_buf *out, struct kap_str s, bool html)
 {
-    if (add_short(out, s, html ? &for_html : &plain))
+    if (try_add_short(out, s, html ? &html_escapes : &plain_escapes))
         return;
     kap_buf_addc(out, '"');
     while (s.n) {
-        size_t n = kap_escape(out, s, html ? &for_html : &plain);
+        size_t n = kap_escape(out, s, html ? &html_escapes : &plain_escapes);
         if (n < s.n)
             n += add_runes(out, kap_strn(s.p + n, s.n - n));
         s = kap_strn(s.p + n, s.n - n);
@@ -158,8 +159,8 @@ void kap_json_escape(struct kap_buf *out, struct kap_str s, bool html)
 
 static void add_str(struct kap_json *j, struct kap_str s)
 {
-    separate(j);
-    if (!add_short(j->out, s, j->no_html_escape ? &plain : &for_html))
+    add_separator(j);
+    if (!try_add_short(j->out, s, j->no_html_escape ? &plain_escapes : &html_escapes))
         kap_json_escape(j->out, s, !j->no_html_escape);
 }
 
@@ -199,7 +200,7 @@ void kap_json_i64(struct kap_json *j, int64_t i)
         kap_json_tree_add(j, json_integer(i));
         return;
     }
-    separate(j);
+    add_separator(j);
     kap_number_i64(j->out, i);
 }
 
@@ -209,7 +210,7 @@ void kap_json_u64(struct kap_json *j, uint64_t u)
         kap_json_tree_add(j, json_integer((json_int_t)u));
         return;
     }
-    separate(j);
+    add_separator(j);
     kap_number_u64(j->out, u);
 }
 
@@ -224,7 +225,7 @@ void kap_json_f64(struct kap_json *j, double f)
         kap_json_tree_add(j, kap_json_tree_f64(f));
         return;
     }
-    separate(j);
+    add_separator(j);
     kap_number_json(j->out, f);
 }
 
@@ -234,7 +235,7 @@ void kap_json_bool(struct kap_json *j, bool b)
         kap_json_tree_add(j, json_boolean(b));
         return;
     }
-    separate(j);
+    add_separator(j);
     kap_buf_add(j->out, b ? KAP_STR("true") : KAP_STR("false"));
 }
 
@@ -244,7 +245,7 @@ void kap_json_null(struct kap_json *j)
         kap_json_tree_add(j, json_null());
         return;
     }
-    separate(j);
+    add_separator(j);
     kap_buf_add(j->out, KAP_STR("null"));
 }
 
@@ -253,7 +254,7 @@ void kap_json_raw(struct kap_json *j, struct kap_str json)
     if (j->tree)
         kap_json_tree_sync(j);
     else
-        separate(j);
+        add_separator(j);
     kap_buf_add(j->out, json);
 }
 

@@ -9,7 +9,7 @@
 /* jansson keeps integers of 64 bits and refuses larger ones; Go takes them for floats. With an exponent they are. */
 static void mark_large_integers(struct kap_str text, struct kap_buf *out)
 {
-    enum { ALWAYS_FIT = 18 }; /* digits */
+    enum { SAFE_DIGITS = 18 }; /* digits */
     bool quoted = false;
     for (size_t i = 0; i < text.n; i++) {
         const char c = text.p[i];
@@ -24,39 +24,39 @@ static void mark_large_integers(struct kap_str text, struct kap_buf *out)
         for (; i + 1 < text.n && isdigit((unsigned char)text.p[i + 1]); i++)
             kap_buf_addc(out, text.p[i + 1]);
         const char before = first ? text.p[first - 1] : ' ', after = i + 1 < text.n ? text.p[i + 1] : ' ';
-        if (i - first >= ALWAYS_FIT && !strchr(".eE+", before) && !strchr(".eE", after))
+        if (i - first >= SAFE_DIGITS && !strchr(".eE+", before) && !strchr(".eE", after))
             kap_buf_adds(out, "e0");
     }
 }
 
-static bool is_within(const json_t *v, int depth)
+static bool is_within_depth(const json_t *v, int depth)
 {
     bool within = depth >= 0;
     const char *key;
     json_t *item;
     for (size_t i = 0; within && i < json_array_size(v); i++)
-        within = is_within(json_array_get(v, i), depth - 1);
-    json_object_foreach((json_t *)(uintptr_t)v, key, item) within = within && is_within(item, depth - 1);
+        within = is_within_depth(json_array_get(v, i), depth - 1);
+    json_object_foreach((json_t *)(uintptr_t)v, key, item) within = within && is_within_depth(item, depth - 1);
     return within;
 }
 
 enum kap_status kap_json_read(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     const size_t flags = JSON_ALLOW_NUL | JSON_DECODE_ANY;
-    json_error_t why;
-    json_t *tree = json_loadb(text.p, text.n, flags, &why);
-    if (!tree && json_error_code(&why) == json_error_numeric_overflow) {
+    json_error_t parse_error;
+    json_t *tree = json_loadb(text.p, text.n, flags, &parse_error);
+    if (!tree && json_error_code(&parse_error) == json_error_numeric_overflow) {
         KAP_AUTO_BUF struct kap_buf marked = { 0 };
         mark_large_integers(text, &marked);
-        tree = json_loadb(marked.p, marked.n, flags, &why);
+        tree = json_loadb(marked.p, marked.n, flags, &parse_error);
     }
     if (!tree) {
-        KAP_AUTO_BUF struct kap_buf odd = { 0 };
-        kap_text_explain_line(text, (size_t)KAP_MAX(why.line, 1), &odd);
-        return kap_fail(err, KAP_EINVAL, "json: line %d column %d: %s%s", why.line, why.column, why.text,
-                        kap_buf_str(&odd).p);
+        KAP_AUTO_BUF struct kap_buf hint = { 0 };
+        kap_text_explain_line(text, (size_t)KAP_MAX(parse_error.line, 1), &hint);
+        return kap_fail(err, KAP_EINVAL, "json: line %d column %d: %s%s", parse_error.line, parse_error.column,
+                        parse_error.text, kap_buf_str(&hint).p);
     }
-    if (!is_within(tree, KAP_JSON_READ_DEPTH)) {
+    if (!is_within_depth(tree, KAP_JSON_READ_DEPTH)) {
         json_decref(tree);
         return kap_fail(err, KAP_ELIMIT, "json: nested more than %d deep", KAP_JSON_READ_DEPTH);
     }
@@ -64,7 +64,7 @@ enum kap_status kap_json_read(struct kap_str text, json_t **ret, struct kap_erro
     return KAP_OK;
 }
 
-static const char *known_name(const char *key, const char *const *known, size_t n)
+static const char *find_known_name(const char *key, const char *const *known, size_t n)
 {
     const char *found = NULL;
     for (size_t i = 0; i < n && found != key; i++) {
@@ -83,7 +83,7 @@ void kap_json_name_members(json_t *object, const char *const *known, size_t n)
     void *next;
     json_object_foreach_safe(object, next, key, value)
     {
-        const char *name = known_name(key, known, n);
+        const char *name = find_known_name(key, known, n);
         if (name == key)
             continue;
         json_object_set(object, name, value);

@@ -5,21 +5,21 @@
 #include <math.h>
 
 /* What was written to `text` since the last value: complete JSON, from kap_json_raw(). */
-static json_t *read_raw(struct kap_json_tree *t)
+static json_t *parse_raw_text(struct kap_json_tree *t)
 {
     json_t *v = json_loadb(t->text.p, t->text.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     kap_buf_reset(&t->text);
     return v ? v : json_null();
 }
 
-static void put(struct kap_json *j, json_t *v)
+static void insert_value(struct kap_json *j, json_t *v)
 {
     struct kap_json_tree *t = j->tree;
-    json_t *in = t->open[j->depth];
-    if (json_is_object(in)) {
-        json_object_setn_new_nocheck(in, t->key.p ? t->key.p : "", t->key.n, v);
-    } else if (in) {
-        json_array_append_new(in, v);
+    json_t *container = t->open[j->depth];
+    if (json_is_object(container)) {
+        json_object_setn_new_nocheck(container, t->key.p ? t->key.p : "", t->key.n, v);
+    } else if (container) {
+        json_array_append_new(container, v);
     } else {
         json_decref(t->root);
         t->root = v;
@@ -29,13 +29,13 @@ static void put(struct kap_json *j, json_t *v)
 void kap_json_tree_sync(struct kap_json *j)
 {
     if (j->tree->text.n)
-        put(j, read_raw(j->tree));
+        insert_value(j, parse_raw_text(j->tree));
 }
 
 void kap_json_tree_add(struct kap_json *j, json_t *v)
 {
     kap_json_tree_sync(j);
-    put(j, v);
+    insert_value(j, v);
 }
 
 void kap_json_tree_open(struct kap_json *j, json_t *container)

@@ -3,26 +3,26 @@
 #include "base/timeouts.h"
 
 /* Gossip never declares a member failed that it has not seen. */
-static bool waits_for_gossip(struct kap_life_signs s)
+static bool should_wait_for_gossip(struct kap_life_signs s)
 {
     return s.gossip != KAP_GOSSIP_UNSEEN || s.is_starting;
 }
 
-static enum kap_life life_of(struct kap_life_signs s)
+static enum kap_life classify_life(struct kap_life_signs s)
 {
     if (s.gossip == KAP_GOSSIP_GONE)
         return KAP_LIFE_DEAD;
     /* A reset followed by a refusal: the process has ended. One of them and a failed probe mean the same. */
     if (!s.link_is_up && s.hard_failures + (s.gossip == KAP_GOSSIP_SUSPECT) >= 2)
-        return waits_for_gossip(s) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
+        return should_wait_for_gossip(s) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
     return s.gossip != KAP_GOSSIP_UNSEEN || s.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
 }
 
-struct kap_member_life kap_life_judge(struct kap_str id, struct kap_life_signs signs)
+struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_signs signs)
 {
     const bool link_is_down = signs.has_link && !signs.link_is_up;
     return (struct kap_member_life){ .id = id,
-                                     .life = life_of(signs),
+                                     .life = classify_life(signs),
                                      .linked = signs.link_is_up,
                                      .refuses = link_is_down && signs.hard_failures >= 2,
                                      .silent = link_is_down && signs.hard_failures == 0 };

@@ -1,7 +1,7 @@
 /* The failure detector: the only place that decides whether another member is alive. Pure functions; the timeouts are
  * those of base/timeouts.h.
  *
- *  1. src/cluster/membership collects what gossip and the RPC connection show. kap_life_judge() makes a struct kap_member_life
+ *  1. src/cluster/membership collects what gossip and the RPC connection show. kap_life_evaluate() makes a struct kap_member_life
  *     of it, which placement and alert delivery both receive.
  *  2. Alert delivery exchanges heartbeats too. kap_liveness_of() combines their times with the first result, so a failure
  *     is known before gossip declares it, and a member that is heard again counts at once. */
@@ -36,7 +36,7 @@ struct kap_member_life {
     bool silent;  /* the connection ended because nothing came from it any more */
 };
 
-struct kap_member_life kap_life_judge(struct kap_str id, struct kap_life_signs signs);
+struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_signs signs);
 /* `is_starting`: as in struct kap_life_signs. */
 bool kap_life_is_gone(enum kap_life life, bool is_starting);
 /* Tasks stay with a member until gossip declares it failed, as moving them is expensive. */

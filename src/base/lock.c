@@ -7,11 +7,11 @@
 #include <time.h>
 
 #ifdef NDEBUG
-#define TAKING(lock) ((void)0)
-#define RELEASING(lock) ((void)0)
+#define CHECK_LOCK_ORDER(lock) ((void)0)
+#define NOTE_UNLOCK(lock) ((void)0)
 #else
-#define TAKING(lock) kap_lock_order_taking(&(lock)->order)
-#define RELEASING(lock) kap_lock_order_releasing(&(lock)->order)
+#define CHECK_LOCK_ORDER(lock) kap_lock_order_taking(&(lock)->order)
+#define NOTE_UNLOCK(lock) kap_lock_order_releasing(&(lock)->order)
 #endif
 
 void kap_mutex_init(kap_mutex *m, const char *name)
@@ -27,13 +27,13 @@ void kap_mutex_destroy(kap_mutex *m)
 
 void kap_lock(kap_mutex *m)
 {
-    TAKING(m);
+    CHECK_LOCK_ORDER(m);
     pthread_mutex_lock(&m->mutex);
 }
 
 void kap_unlock(kap_mutex *m)
 {
-    RELEASING(m);
+    NOTE_UNLOCK(m);
     pthread_mutex_unlock(&m->mutex);
 }
 
@@ -54,19 +54,19 @@ void kap_rwlock_destroy(kap_rwlock *l)
 
 void kap_lock_read(kap_rwlock *l)
 {
-    TAKING(l);
+    CHECK_LOCK_ORDER(l);
     pthread_rwlock_rdlock(&l->rwlock);
 }
 
 void kap_lock_write(kap_rwlock *l)
 {
-    TAKING(l);
+    CHECK_LOCK_ORDER(l);
     pthread_rwlock_wrlock(&l->rwlock);
 }
 
 void kap_unlock_rw(kap_rwlock *l)
 {
-    RELEASING(l);
+    NOTE_UNLOCK(l);
     pthread_rwlock_unlock(&l->rwlock);
 }
 

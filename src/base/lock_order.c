@@ -135,9 +135,9 @@ static _Thread_local size_t nheld;
 
 static int rank_of(struct kap_lock_rank *lock)
 {
-    const int known = atomic_load_explicit(&lock->rank, memory_order_relaxed);
-    if (known)
-        return known;
+    const int cached = atomic_load_explicit(&lock->rank, memory_order_relaxed);
+    if (cached)
+        return cached;
     for (int i = 0; lock->name && i < (int)KAP_COUNT(order); i++)
         if (strcmp(order[i], lock->name) == 0) {
             atomic_store_explicit(&lock->rank, i + 1, memory_order_relaxed);

@@ -149,7 +149,7 @@ void kap_log_keep(kap_log_keep_fn fn, void *ctx)
     kap_unlock(&subscribers_lock);
 }
 
-static void report_keeper(enum kap_log_level level, int64_t now, const char *service, const char *msg,
+static void notify_keeper(enum kap_log_level level, int64_t now, const char *service, const char *msg,
                           const struct kap_kv *kvs)
 {
     if (level < KAP_LOG_INFO)
@@ -160,7 +160,7 @@ static void report_keeper(enum kap_log_level level, int64_t now, const char *ser
     kap_unlock(&subscribers_lock);
 }
 
-static void report_subscribers(enum kap_log_level level, int64_t now, const char *service, const char *msg,
+static void notify_subscribers(enum kap_log_level level, int64_t now, const char *service, const char *msg,
                                const struct kap_kv *kvs, struct kap_str line)
 {
     if (atomic_load_explicit(&nsubscribers, memory_order_relaxed) == 0)
@@ -185,8 +185,8 @@ static bool write_entry(enum kap_log_level level, const char *service, const cha
     for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++)
         add_kv(&line, kv);
     kap_buf_addc(&line, '\n');
-    report_keeper(level, now, service, msg, kvs);
-    report_subscribers(level, now, service, msg, kvs, kap_buf_str(&line));
+    notify_keeper(level, now, service, msg, kvs);
+    notify_subscribers(level, now, service, msg, kvs, kap_buf_str(&line));
     if ((int)level < atomic_load_explicit(&log_level, memory_order_relaxed))
         return false;
     if (atomic_load_explicit(&as_json, memory_order_relaxed)) {
@@ -259,13 +259,13 @@ void kap_log_fatal(const char *msg, const char *const *fields)
 
 /* ---- limits ---- */
 
-bool kap_log_may(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed)
+bool kap_log_limit_allows(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed)
 {
-    int64_t since = atomic_load(&limit->since_ns), asked = 0;
+    int64_t since = atomic_load(&limit->since_ns), attempted = 0;
     const bool is_over = now_ns - since >= KAP_S || now_ns < since;
     if (is_over && atomic_compare_exchange_strong(&limit->since_ns, &since, now_ns))
-        asked = atomic_exchange(&limit->n, 0);
-    *ret_missed = KAP_MAX(asked - KAP_LOG_BURST, 0);
+        attempted = atomic_exchange(&limit->n, 0);
+    *ret_missed = KAP_MAX(attempted - KAP_LOG_BURST, 0);
     return atomic_fetch_add(&limit->n, 1) < KAP_LOG_BURST;
 }
 
@@ -273,7 +273,7 @@ void kap_log_write_limited(struct kap_log_limit *limit, enum kap_log_level level
                            const struct kap_kv *kvs)
 {
     int64_t missed;
-    if (!kap_log_enabled(level) || !kap_log_may(limit, kap_clock_mono(&kap_clock_system), &missed))
+    if (!kap_log_enabled(level) || !kap_log_limit_allows(limit, kap_clock_mono(&kap_clock_system), &missed))
         return;
     if (!missed) {
         kap_log_write(level, service, msg, kvs);

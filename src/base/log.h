@@ -62,7 +62,7 @@ struct kap_log_limit {
 void kap_log_write_limited(struct kap_log_limit *limit, enum kap_log_level level, const char *service, const char *msg,
                            const struct kap_kv *kvs);
 /* May a line be written that is yet to be made? *ret_missed: how many of the second before were not. */
-bool kap_log_may(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed);
+bool kap_log_limit_allows(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed);
 
 bool kap_log_enabled(enum kap_log_level level);
 void kap_log_set_level(enum kap_log_level level);

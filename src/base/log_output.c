@@ -26,8 +26,8 @@ enum { IS_KNOWN = 1, IS_FILE = 2, IS_JOURNAL = 4 };
 
 static _Atomic int log_fd = STDERR_FILENO, known_traits;
 static _Atomic int64_t dropped;
-static atomic_bool is_stalled; /* the latest line was dropped, so the next one does not wait */
-static atomic_bool is_cut;     /* the output ends within a line */
+static atomic_bool is_stalled;         /* the latest line was dropped, so the next one does not wait */
+static atomic_bool is_line_unfinished; /* the output ends within a line */
 /* Protects the two times, and keeps the room that poll() has found for its caller. Files need no lock. */
 static kap_mutex lock = KAP_MUTEX("base/log_output");
 static int64_t period_end_ns, wait_left_ns;
@@ -81,7 +81,7 @@ static int find_traits(int fd)
 }
 
 /* Then a pipe or a socket takes PIPE_BUF bytes without blocking. O_NONBLOCK would also apply to other processes with this output. */
-static bool wait_for_room(int fd, int64_t *left_ns)
+static bool wait_until_writable(int fd, int64_t *left_ns)
 {
     struct pollfd p = { .fd = fd, .events = POLLOUT };
     int ready = poll(&p, 1, 0);
@@ -98,9 +98,9 @@ static bool write_line(int fd, enum kap_log_level level, struct kap_str line, in
 {
     static const char priorities[] = { '7', '6', '4', '3' }; /* of syslog */
     char head[] = { '\n', '<', priorities[level], '>' };
-    const size_t from = is_cut ? 0 : 1, to = find_traits(fd) & IS_JOURNAL ? sizeof head : 1;
+    const size_t from = is_line_unfinished ? 0 : 1, to = find_traits(fd) & IS_JOURNAL ? sizeof head : 1;
     size_t head_bytes = to - from, done = 0;
-    while (done < line.n && (!left_ns || wait_for_room(fd, left_ns))) {
+    while (done < line.n && (!left_ns || wait_until_writable(fd, left_ns))) {
         const size_t piece = KAP_MIN(line.n - done, left_ns ? PIPE_BUF - sizeof head : line.n);
         const struct iovec parts[] = { { head + from, head_bytes }, { (void *)(uintptr_t)(line.p + done), piece } };
         const ssize_t n = writev(fd, parts, 2);
@@ -110,13 +110,13 @@ static bool write_line(int fd, enum kap_log_level level, struct kap_str line, in
         head_bytes = 0;
     }
     if (done)
-        is_cut = done < line.n;
+        is_line_unfinished = done < line.n;
     is_stalled = done < line.n;
     dropped += done < line.n;
     return done == line.n;
 }
 
-static bool write_in_time(enum kap_log_level level, struct kap_str line)
+static bool write_within_budget(enum kap_log_level level, struct kap_str line)
 {
     const int fd = log_fd;
     if (find_traits(fd) & IS_FILE)
@@ -134,7 +134,7 @@ static bool write_in_time(enum kap_log_level level, struct kap_str line)
 
 bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
 {
-    if (write_in_time(level, line))
+    if (write_within_budget(level, line))
         return true;
     kap_problem_raise(KAP_PROBLEM_LOG_LINES_DROPPED, KAP_STR(""), "lines of the log are dropped, as %s",
                       find_traits(log_fd) & IS_FILE ? "its file cannot be written" : "its reader does not take them");

@@ -18,26 +18,26 @@ struct kap_loop {
     kap_mutex lock;
     pthread_cond_t finished;
     struct call *first, **last;
-    bool stopped; /* guarded by the lock, as the next two */
-    bool ended;   /* kap_loop_run() has returned, or will not be called */
-    bool awake;   /* it will check the calls again before it sleeps, so it need not be woken */
+    bool is_draining; /* guarded by the lock, as the next two */
+    bool has_ended;   /* kap_loop_run() has returned, or will not be called */
+    bool is_awake;    /* it will check the calls again before it sleeps, so it need not be woken */
 };
 
-enum { ROUNDS = 4 }; /* of calls before sockets get their turn */
+enum { MAX_ROUNDS = 4 }; /* of calls before sockets get their turn */
 
 /* The calls waiting now, in order. NULL: there are none, and the next one has to wake the loop. */
-static struct call *take_all(struct kap_loop *l)
+static struct call *take_queued_calls(struct kap_loop *l)
 {
     kap_lock(&l->lock);
     struct call *first = l->first;
     l->first = NULL;
     l->last = &l->first;
-    l->awake = first != NULL;
+    l->is_awake = first != NULL;
     kap_unlock(&l->lock);
     return first;
 }
 
-static void finish(struct kap_loop *l, struct call *c, bool ran)
+static void finish_call(struct kap_loop *l, struct call *c, bool ran)
 {
     if (c->done) {
         kap_lock(&l->lock);
@@ -52,15 +52,15 @@ static void finish(struct kap_loop *l, struct call *c, bool ran)
 static void on_wake(uv_async_t *wake)
 {
     struct kap_loop *l = wake->data;
-    for (int round = 0; round < ROUNDS; round++) {
-        struct call *c = take_all(l);
+    for (int round = 0; round < MAX_ROUNDS; round++) {
+        struct call *c = take_queued_calls(l);
         if (!c)
             return;
         for (struct call *next; c; c = next) {
             next = c->next;
             c->fn(c->arg);
             kap_progress_made();
-            finish(l, c, true);
+            finish_call(l, c, true);
         }
     }
     uv_async_send(wake); /* still awake: there may be more */
@@ -100,7 +100,7 @@ void kap_loop_run(struct kap_loop *l)
     uv_run(&l->uv, UV_RUN_DEFAULT);
     /* The loop's thread next waits for other threads to end, so none of them may wait for the loop any longer. */
     kap_lock(&l->lock);
-    l->ended = true;
+    l->has_ended = true;
     kap_unlock(&l->lock);
     on_wake(&l->wake);
     kap_set_on_loop(false);
@@ -110,7 +110,7 @@ void kap_loop_refuse_calls(struct kap_loop *l)
 {
     struct call *refused = NULL;
     kap_lock(&l->lock);
-    l->ended = true;
+    l->has_ended = true;
     for (l->last = &l->first; *l->last;) {
         struct call *c = *l->last;
         if (c->done) {
@@ -124,7 +124,7 @@ void kap_loop_refuse_calls(struct kap_loop *l)
     kap_unlock(&l->lock);
     for (struct call *next; refused; refused = next) {
         next = refused->next;
-        finish(l, refused, false);
+        finish_call(l, refused, false);
     }
 }
 
@@ -141,8 +141,8 @@ void kap_loop_stop(struct kap_loop *l)
 void kap_loop_drain(struct kap_loop *l)
 {
     kap_lock(&l->lock);
-    const bool first_time = !l->stopped;
-    l->stopped = true;
+    const bool first_time = !l->is_draining;
+    l->is_draining = true;
     kap_unlock(&l->lock);
     if (!first_time)
         return;
@@ -158,18 +158,18 @@ static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, b
     struct call *c = KAP_NEW(struct call);
     *c = (struct call){ .fn = fn, .arg = arg, .done = done, .ran = ran };
     kap_lock(&l->lock);
-    const bool open = !l->stopped && !(l->ended && done);
-    if (open) {
+    const bool is_accepted = !l->is_draining && !(l->has_ended && done);
+    if (is_accepted) {
         *l->last = c;
         l->last = &c->next;
-        if (!l->awake)
+        if (!l->is_awake)
             uv_async_send(&l->wake);
-        l->awake = true;
+        l->is_awake = true;
     }
     kap_unlock(&l->lock);
-    if (!open)
+    if (!is_accepted)
         kap_free(c);
-    return open;
+    return is_accepted;
 }
 
 void kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg)

@@ -17,7 +17,7 @@ struct kap_map {
 };
 
 #define TOMBSTONE UINT32_MAX
-enum { KEPT = 1024 }; /* entries that an empty map has room for, at most */
+enum { EMPTY_CAPACITY_MAX = 1024 }; /* entries that an empty map has room for, at most */
 
 struct kap_map *kap_map_new(void)
 {
@@ -113,7 +113,7 @@ void *kap_map_del(struct kap_map *m, struct kap_str key)
     m->slots[slot] = TOMBSTONE;
     kap_free((void *)(uintptr_t)e->key.p);
     *e = (struct entry){ 0 };
-    if (--m->n == 0 && m->cap > KEPT) {
+    if (--m->n == 0 && m->cap > EMPTY_CAPACITY_MAX) {
         kap_free(m->entries);
         kap_free(m->slots);
         *m = (struct kap_map){ 0 };

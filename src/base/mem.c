@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static void *must(void *p, size_t size)
+static void *check_allocation(void *p, size_t size)
 {
     if (p)
         return p;
@@ -18,7 +18,7 @@ static void *must(void *p, size_t size)
 
 void *kap_alloc(size_t size)
 {
-    return must(malloc(size ? size : 1), size);
+    return check_allocation(malloc(size ? size : 1), size);
 }
 
 /* The calloc() of glibc does not use the thread's cache of free chunks, and takes a lock instead. */
@@ -27,7 +27,7 @@ void *kap_calloc(size_t n, size_t size)
     enum { CACHED_MAX = 1024 };
     size_t bytes;
     if (__builtin_mul_overflow(n, size, &bytes) || bytes > CACHED_MAX)
-        return must(calloc(n, size), n * size);
+        return check_allocation(calloc(n, size), n * size);
     void *p = kap_alloc(bytes);
     explicit_bzero(p, bytes); /* The compiler would turn malloc() and memset() into calloc(). */
     return p;
@@ -35,7 +35,7 @@ void *kap_calloc(size_t n, size_t size)
 
 void *kap_realloc(void *p, size_t size)
 {
-    return must(realloc(p, size ? size : 1), size);
+    return check_allocation(realloc(p, size ? size : 1), size);
 }
 
 char *kap_strdup(const char *s)
@@ -59,7 +59,7 @@ char *kap_asprintf(const char *fmt, ...)
     va_start(ap, fmt);
     const int n = vasprintf(&text, fmt, ap);
     va_end(ap);
-    return must(n < 0 ? NULL : text, 0);
+    return check_allocation(n < 0 ? NULL : text, 0);
 }
 
 void kap_cleanup_free(void *pp)

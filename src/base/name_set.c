@@ -2,31 +2,31 @@
 
 #include <ctype.h>
 
-#define FEW 8
+#define HASH_TABLE_MIN_NAMES 8
 
-static uint32_t *place_of(const struct kap_names *names, struct kap_str name)
+static uint32_t *find_slot(const struct kap_names *names, struct kap_str name)
 {
     size_t at = kap_str_hash(name);
     for (;; at++) {
-        uint32_t *place = &names->places[at & (names->nplaces - 1)];
-        if (*place == 0 || kap_str_eq(names->v[*place - 1], name))
-            return place;
+        uint32_t *slot = &names->slots[at & (names->nslots - 1)];
+        if (*slot == 0 || kap_str_eq(names->v[*slot - 1], name))
+            return slot;
     }
 }
 
 /* At most half of the places are taken. */
-static void make_places(struct kap_names *names, struct kap_arena *arena)
+static void rebuild_slots(struct kap_names *names, struct kap_arena *arena)
 {
-    names->nplaces = 4 * names->n;
-    names->places = KAP_ARENA_ARRAY(arena, uint32_t, names->nplaces);
+    names->nslots = 4 * names->n;
+    names->slots = KAP_ARENA_ARRAY(arena, uint32_t, names->nslots);
     for (size_t i = 0; i < names->n; i++)
-        *place_of(names, names->v[i]) = (uint32_t)i + 1;
+        *find_slot(names, names->v[i]) = (uint32_t)i + 1;
 }
 
-static size_t find(const struct kap_names *names, struct kap_str name)
+static size_t find_index(const struct kap_names *names, struct kap_str name)
 {
-    if (names->places) {
-        const uint32_t number = *place_of(names, name);
+    if (names->slots) {
+        const uint32_t number = *find_slot(names, name);
         return number ? number - 1 : names->n;
     }
     size_t i = 0;
@@ -37,27 +37,27 @@ static size_t find(const struct kap_names *names, struct kap_str name)
 
 size_t kap_names_add(struct kap_names *names, struct kap_arena *arena, struct kap_str name)
 {
-    const size_t at = find(names, name);
+    const size_t at = find_index(names, name);
     if (at < names->n)
         return at;
-    names->v = KAP_ARENA_ROOM(arena, names->v, names->n);
+    names->v = KAP_ARENA_GROW(arena, names->v, names->n);
     names->v[names->n++] = kap_arena_str(arena, name);
-    if (names->n >= FEW && 2 * names->n >= names->nplaces)
-        make_places(names, arena);
-    else if (names->places)
-        *place_of(names, name) = (uint32_t)names->n;
+    if (names->n >= HASH_TABLE_MIN_NAMES && 2 * names->n >= names->nslots)
+        rebuild_slots(names, arena);
+    else if (names->slots)
+        *find_slot(names, name) = (uint32_t)names->n;
     return at;
 }
 
 void kap_headers_set(struct kap_headers *headers, struct kap_arena *arena, struct kap_str name, struct kap_str value)
 {
-    char *spelled = kap_arena_raw(arena, name.n + 1);
+    char *canonical = kap_arena_raw(arena, name.n + 1);
     for (size_t i = 0; i < name.n; i++)
-        spelled[i] = (char)(i == 0 || name.p[i - 1] == '-' ? toupper((unsigned char)name.p[i])
-                                                           : tolower((unsigned char)name.p[i]));
-    const size_t n = headers->names.n, at = kap_names_add(&headers->names, arena, kap_strn(spelled, name.n));
+        canonical[i] = (char)(i == 0 || name.p[i - 1] == '-' ? toupper((unsigned char)name.p[i])
+                                                             : tolower((unsigned char)name.p[i]));
+    const size_t n = headers->names.n, at = kap_names_add(&headers->names, arena, kap_strn(canonical, name.n));
     if (at == n)
-        headers->values = KAP_ARENA_ROOM(arena, headers->values, n);
+        headers->values = KAP_ARENA_GROW(arena, headers->values, n);
     headers->values[at] = kap_arena_str(arena, value);
 }
 

@@ -9,8 +9,8 @@
 struct kap_names {
     struct kap_str *v;
     size_t n;
-    uint32_t *places; /* hash table of numbers + 1; NULL: they are few */
-    size_t nplaces;
+    uint32_t *slots; /* hash table of numbers + 1; NULL: they are few */
+    size_t nslots;
 };
 
 /* Its number; that is the old `n` when it has not been there. */

@@ -20,7 +20,7 @@ static void trim_zeros(struct decimal *d)
 }
 
 /* `count` significant digits, correctly rounded, or the SHORTEST that read back as f. */
-static void digits_of(double f, int count, struct decimal *d)
+static void to_decimal(double f, int count, struct decimal *d)
 {
     char text[sizeof d->digits];
     const char *end = kap_write_scientific(text, text + sizeof text, fabs(f), count - 1);
@@ -127,11 +127,11 @@ static bool add_few_decimals(struct kap_buf *b, double f)
     return true;
 }
 
-static void shortest(double f, struct decimal *d)
+static void to_shortest_decimal(double f, struct decimal *d)
 {
     uint64_t n;
     if (f == 0 || !as_millionths(f, &n)) {
-        digits_of(f, SHORTEST, d);
+        to_decimal(f, SHORTEST, d);
         return;
     }
     d->negative = signbit(f);
@@ -157,7 +157,7 @@ static void add_plain(struct kap_buf *b, const struct decimal *d)
     b->n += n;
 }
 
-static void add_exponent(struct kap_buf *b, const struct decimal *d, char e, int digits, int least)
+static void add_scientific(struct kap_buf *b, const struct decimal *d, char e, int digits, int exponent_width)
 {
     kap_buf_addc(b, d->digits[0]);
     if (digits > 1)
@@ -165,10 +165,10 @@ static void add_exponent(struct kap_buf *b, const struct decimal *d, char e, int
     for (int i = 1; i < digits; i++)
         kap_buf_addc(b, i < d->n ? d->digits[i] : '0');
     const int exponent = d->point - 1;
-    kap_buf_addf(b, "%c%c%0*d", e, exponent < 0 ? '-' : '+', least, abs(exponent));
+    kap_buf_addf(b, "%c%c%0*d", e, exponent < 0 ? '-' : '+', exponent_width, abs(exponent));
 }
 
-static bool add_special(struct kap_buf *b, double f)
+static bool add_non_finite(struct kap_buf *b, double f)
 {
     if (isfinite(f))
         return false;
@@ -182,14 +182,14 @@ void kap_number_json(struct kap_buf *b, double f)
         kap_number_i64(b, (int64_t)f);
         return;
     }
-    if (add_special(b, f) || add_few_decimals(b, f))
+    if (add_non_finite(b, f) || add_few_decimals(b, f))
         return;
     struct decimal d;
-    shortest(f, &d);
+    to_shortest_decimal(f, &d);
     if (d.negative)
         kap_buf_addc(b, '-');
     if (f != 0 && (fabs(f) < 1e-6 || fabs(f) >= 1e21))
-        add_exponent(b, &d, 'e', d.n, 1);
+        add_scientific(b, &d, 'e', d.n, 1);
     else
         add_plain(b, &d);
 }
@@ -199,10 +199,10 @@ static void format_general(struct kap_buf *b, double f, struct decimal *d, char 
 {
     int limit = 6;
     if (precision < 0) {
-        shortest(f, d);
+        to_shortest_decimal(f, d);
     } else {
         limit = KAP_MAX(precision, 1);
-        digits_of(f, limit, d);
+        to_decimal(f, limit, d);
         trim_zeros(d);
         if (limit > d->n && d->n >= d->point)
             limit = d->n;
@@ -211,26 +211,26 @@ static void format_general(struct kap_buf *b, double f, struct decimal *d, char 
     if (d->negative)
         kap_buf_addc(b, '-');
     if (exponent < -4 || exponent >= limit)
-        add_exponent(b, d, e, d->n, 2);
+        add_scientific(b, d, e, d->n, 2);
     else
         add_plain(b, d);
 }
 
 void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
 {
-    if (add_special(b, f))
+    if (add_non_finite(b, f))
         return;
     struct decimal d;
     switch (verb) {
     case 'e':
     case 'E':
         if (precision < 0)
-            shortest(f, &d);
+            to_shortest_decimal(f, &d);
         else
-            digits_of(f, KAP_MIN(precision, 700) + 1, &d);
+            to_decimal(f, KAP_MIN(precision, 700) + 1, &d);
         if (d.negative)
             kap_buf_addc(b, '-');
-        add_exponent(b, &d, verb, precision < 0 ? d.n : precision + 1, 2);
+        add_scientific(b, &d, verb, precision < 0 ? d.n : precision + 1, 2);
         return;
     case 'f':
     case 'F':
@@ -240,7 +240,7 @@ void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
         }
         if (add_few_decimals(b, f))
             return;
-        shortest(f, &d);
+        to_shortest_decimal(f, &d);
         if (d.negative)
             kap_buf_addc(b, '-');
         add_plain(b, &d);

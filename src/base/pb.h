@@ -25,14 +25,14 @@ static inline void *kap_pb_alloc(void *arena, size_t size)
     return kap_arena_raw(arena, size);
 }
 
-static inline void kap_pb_leave(void *arena, void *p)
+static inline void kap_pb_free_nothing(void *arena, void *p)
 {
 }
 
 /* For ..__unpack(): the message lives as long as the arena, and is not freed by itself. */
 static inline ProtobufCAllocator kap_pb_arena(struct kap_arena *a)
 {
-    return (ProtobufCAllocator){ .alloc = kap_pb_alloc, .free = kap_pb_leave, .allocator_data = a };
+    return (ProtobufCAllocator){ .alloc = kap_pb_alloc, .free = kap_pb_free_nothing, .allocator_data = a };
 }
 
 #endif

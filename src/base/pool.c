@@ -12,38 +12,38 @@ struct job {
 
 struct kap_pool {
     const char *name;
-    size_t most_threads;
+    size_t max_threads;
     kap_mutex lock; /* of all below */
-    pthread_cond_t wanted;
+    pthread_cond_t work_available;
     struct job *first, **end;
     pthread_t *threads;
     size_t nthreads, cap, busy, waiting;
-    bool ends;
+    bool is_stopping;
 };
 
 static struct kap_pool background = { .name = "background",
-                                      .most_threads = SIZE_MAX,
+                                      .max_threads = SIZE_MAX,
                                       .lock = KAP_MUTEX("base/pool"),
-                                      .wanted = PTHREAD_COND_INITIALIZER,
+                                      .work_available = PTHREAD_COND_INITIALIZER,
                                       .end = &background.first };
 
 /* With the lock held. NULL: the pool ends. */
-static struct job *take(struct kap_pool *p)
+static struct job *take_job(struct kap_pool *p)
 {
-    while (!p->first && !p->ends)
-        kap_cond_wait(&p->wanted, &p->lock);
+    while (!p->first && !p->is_stopping)
+        kap_cond_wait(&p->work_available, &p->lock);
     struct job *job = p->first;
     if (job && !(p->first = job->next))
         p->end = &p->first;
     return job;
 }
 
-static void *work(void *arg)
+static void *run_jobs(void *arg)
 {
     struct kap_pool *p = arg;
     const char *name = p->name;
     kap_lock(&p->lock);
-    for (struct job *job; (job = take(p));) {
+    for (struct job *job; (job = take_job(p));) {
         p->waiting--;
         p->busy++;
         kap_unlock(&p->lock);
@@ -63,15 +63,15 @@ static bool provide_thread(struct kap_pool *p)
 {
     if (p->busy + p->waiting < p->nthreads)
         return true;
-    if (p->nthreads == p->most_threads || p->ends)
+    if (p->nthreads == p->max_threads || p->is_stopping)
         return false;
     KAP_GROW(p->threads, p->cap, p->nthreads + 1);
-    const bool started = kap_thread_start(&p->threads[p->nthreads], p->name, work, p) == 0;
+    const bool started = kap_thread_start(&p->threads[p->nthreads], p->name, run_jobs, p) == 0;
     p->nthreads += started;
     return started;
 }
 
-static bool add(struct kap_pool *p, struct job job, bool may_wait)
+static bool add_job(struct kap_pool *p, struct job job, bool may_wait)
 {
     kap_lock(&p->lock);
     const bool is_added = provide_thread(p) || may_wait;
@@ -80,7 +80,7 @@ static bool add(struct kap_pool *p, struct job job, bool may_wait)
         **p->end = job;
         p->end = &(*p->end)->next;
         p->waiting++;
-        pthread_cond_signal(&p->wanted);
+        pthread_cond_signal(&p->work_available);
     }
     kap_unlock(&p->lock);
     return is_added;
@@ -88,12 +88,12 @@ static bool add(struct kap_pool *p, struct job job, bool may_wait)
 
 void kap_pool_run(struct kap_pool *p, kap_job_fn fn, void *arg)
 {
-    (void)add(p, (struct job){ .name = p->name, .fn = fn, .arg = arg }, true);
+    (void)add_job(p, (struct job){ .name = p->name, .fn = fn, .arg = arg }, true);
 }
 
 bool kap_run_in_background(const char *name, kap_job_fn fn, void *arg)
 {
-    return add(&background, (struct job){ .name = name, .fn = fn, .arg = arg }, false);
+    return add_job(&background, (struct job){ .name = name, .fn = fn, .arg = arg }, false);
 }
 
 size_t kap_pool_waiting(struct kap_pool *p)
@@ -104,12 +104,12 @@ size_t kap_pool_waiting(struct kap_pool *p)
     return n;
 }
 
-struct kap_pool *kap_pool_new(const char *name, unsigned most_threads)
+struct kap_pool *kap_pool_new(const char *name, unsigned max_threads)
 {
     struct kap_pool *p = KAP_NEW(struct kap_pool);
-    *p = (struct kap_pool){ .name = name, .most_threads = most_threads, .end = &p->first };
+    *p = (struct kap_pool){ .name = name, .max_threads = max_threads, .end = &p->first };
     kap_mutex_init(&p->lock, "base/pool");
-    pthread_cond_init(&p->wanted, NULL);
+    pthread_cond_init(&p->work_available, NULL);
     kap_lock(&p->lock);
     const bool has_thread = provide_thread(p);
     kap_unlock(&p->lock);
@@ -123,12 +123,12 @@ void kap_pool_free(struct kap_pool *p)
     if (!p)
         return;
     kap_lock(&p->lock);
-    p->ends = true;
-    pthread_cond_broadcast(&p->wanted);
+    p->is_stopping = true;
+    pthread_cond_broadcast(&p->work_available);
     kap_unlock(&p->lock);
     for (size_t i = 0; i < p->nthreads; i++)
         kap_thread_join(p->threads[i]);
-    pthread_cond_destroy(&p->wanted);
+    pthread_cond_destroy(&p->work_available);
     kap_mutex_destroy(&p->lock);
     kap_free(p->threads);
     kap_free(p);

@@ -11,7 +11,7 @@ struct kap_pool;
 typedef void (*kap_job_fn)(void *arg);
 
 /* `name` is a literal, see kap_thread_start(). NULL: the first thread cannot be started. */
-struct kap_pool *kap_pool_new(const char *name, unsigned most_threads);
+struct kap_pool *kap_pool_new(const char *name, unsigned max_threads);
 void kap_pool_run(struct kap_pool *p, kap_job_fn fn, void *arg);
 size_t kap_pool_waiting(struct kap_pool *p); /* jobs that have not begun */
 void kap_pool_free(struct kap_pool *p);      /* runs the waiting jobs first; NULL is fine */

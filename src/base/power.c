@@ -11,7 +11,7 @@ struct scaled {
 };
 
 /* x^n of a fraction between 0.5 and 1. */
-static struct scaled power(struct scaled x, int64_t n, double factor)
+static struct scaled scaled_power(struct scaled x, int64_t n, double factor)
 {
     struct scaled result = { factor, 0 };
     for (; n; n >>= 1) {
@@ -59,8 +59,8 @@ double kap_pow(double x, double y)
     }
     int exponent;
     const double fraction = frexp(x, &exponent);
-    const struct scaled r = power((struct scaled){ fraction, exponent }, (int64_t)whole,
-                                  rest != 0 ? exp(rest * log(x)) : 1);
+    const struct scaled r = scaled_power((struct scaled){ fraction, exponent }, (int64_t)whole,
+                                         rest != 0 ? exp(rest * log(x)) : 1);
     const int64_t scale = r.exponent > 1 << 20 ? 1 << 20 : r.exponent < -(1 << 20) ? -(1 << 20) : r.exponent;
     return y < 0 ? ldexp(1 / r.fraction, (int)-scale) : ldexp(r.fraction, (int)scale);
 }

@@ -23,14 +23,14 @@ struct entry {
     struct kap_buf text;
     int64_t since_ns;          /* by the wall clock */
     int64_t first_ns, last_ns; /* of the raises; monotonic */
-    uint64_t mark;             /* at the last raise */
+    uint64_t generation;       /* at the last raise */
     int alert_s;
 };
 
 static kap_mutex lock = KAP_MUTEX("base/problems"); /* Protects all below. `has_any` is also read without it. */
 static struct kap_map *entries[KAP_PROBLEM_KINDS];  /* by subject; NULL while the kind has none */
 static atomic_bool has_any[KAP_PROBLEM_KINDS];
-static uint64_t latest_mark;
+static uint64_t latest_generation;
 static const struct kap_clock *clock_in_use = &kap_clock_system;
 
 static bool has_expired(enum kap_problem_kind kind, const struct entry *e, int64_t now_ns)
@@ -51,12 +51,12 @@ static void remove_entry(enum kap_problem_kind kind, struct kap_str subject)
 }
 
 /* Removes the entries that have expired, and those that were last raised before `mark` was taken. */
-static void remove_old_entries(enum kap_problem_kind kind, uint64_t mark, int64_t now_ns)
+static void remove_old_entries(enum kap_problem_kind kind, uint64_t generation, int64_t now_ns)
 {
     struct kap_str subject;
     void *v;
     for (size_t i = 0; entries[kind] && kap_map_next(entries[kind], &i, &subject, &v);)
-        if (((const struct entry *)v)->mark < mark || has_expired(kind, v, now_ns))
+        if (((const struct entry *)v)->generation < generation || has_expired(kind, v, now_ns))
             remove_entry(kind, subject);
 }
 
@@ -100,7 +100,7 @@ void kap_problem_raise(enum kap_problem_kind kind, struct kap_str subject, const
         kap_buf_vaddf(&e->text, fmt, ap);
         va_end(ap);
         e->last_ns = now_ns;
-        e->mark = latest_mark;
+        e->generation = latest_generation;
     }
     kap_unlock(&lock);
 }
@@ -133,20 +133,20 @@ bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject)
     return is_open;
 }
 
-uint64_t kap_problems_take_mark(void)
+uint64_t kap_problems_new_generation(void)
 {
     kap_lock(&lock);
-    const uint64_t mark = ++latest_mark;
+    const uint64_t generation = ++latest_generation;
     kap_unlock(&lock);
-    return mark;
+    return generation;
 }
 
-void kap_problems_end_older(enum kap_problem_kind kind, uint64_t mark)
+void kap_problems_end_older(enum kap_problem_kind kind, uint64_t generation)
 {
     if (!has_any[kind])
         return;
     kap_lock(&lock);
-    remove_old_entries(kind, mark, kap_clock_mono(clock_in_use));
+    remove_old_entries(kind, generation, kap_clock_mono(clock_in_use));
     kap_unlock(&lock);
 }
 
@@ -159,7 +159,7 @@ static void copy_entries(enum kap_problem_kind kind, int64_t now_ns, struct kap_
     for (size_t i = 0; entries[kind] && kap_map_next(entries[kind], &i, &subject, &v);) {
         const struct entry *e = v;
         const int64_t lasted_s = ((type->lasts_s > 0 ? e->last_ns : now_ns) - e->first_ns) / KAP_S;
-        list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+        list->v = KAP_ARENA_GROW(arena, list->v, list->n);
         list->v[list->n++] = (struct kap_listed_problem){ .kind = kind,
                                                           .subject = kap_arena_str(arena, subject),
                                                           .text = kap_arena_str(arena, kap_buf_str(&e->text)),

@@ -30,8 +30,8 @@ void kap_problem_limit_delay(enum kap_problem_kind kind, struct kap_str subject,
 bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject);
 
 /* For a check that finds all problems of a kind: take a mark, raise what is found, and end what was not raised since. */
-uint64_t kap_problems_take_mark(void);
-void kap_problems_end_older(enum kap_problem_kind kind, uint64_t mark);
+uint64_t kap_problems_new_generation(void);
+void kap_problems_end_older(enum kap_problem_kind kind, uint64_t generation);
 
 /* --- for the views --- */
 

@@ -6,11 +6,11 @@
 static kap_mutex lock = KAP_MUTEX("base/quarantine");
 static struct kap_crash_notice *notices;
 static size_t nnotices;
-static _Atomic unsigned kinds; /* a bit for each kind of work that the notices have */
+static _Atomic unsigned quarantined_kinds; /* a bit for each kind of work that the notices have */
 
 bool kap_is_quarantined(const struct kap_work *w)
 {
-    if (!(atomic_load_explicit(&kinds, memory_order_relaxed) & 1U << w->kind))
+    if (!(atomic_load_explicit(&quarantined_kinds, memory_order_relaxed) & 1U << w->kind))
         return false;
     char name[KAP_WORK_NAME_BYTES];
     kap_work_name(w, name);
@@ -41,7 +41,7 @@ void kap_crash_notices_set(struct kap_crash_notice *v, size_t n)
     kap_free(notices);
     notices = v;
     nnotices = n;
-    kinds = present;
+    quarantined_kinds = present;
     kap_unlock(&lock);
 }
 

@@ -35,11 +35,11 @@ uint64_t kap_random_below(struct kap_random *r, uint64_t n)
 {
     if (n == 0)
         return 0;
-    const uint64_t uneven = (0 - n) % n; /* 2^64 mod n: the draws that would favour small results */
+    const uint64_t threshold = (0 - n) % n; /* 2^64 mod n: the draws that would favour small results */
     uint64_t draw;
     do
         draw = kap_random_u64(r);
-    while (draw < uneven);
+    while (draw < threshold);
     return draw % n;
 }
 

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 
 /* Stands in the history where the endpoint's answer would be. */
-#define KAP_SHADOW_ANSWER "would have been sent: this server runs in shadow mode"
+#define KAP_SHADOW_RESPONSE "would have been sent: this server runs in shadow mode"
 
 /* Also sets KAPACITOR_SHADOW=true for programs that the server starts, such as user defined functions. */
 void kap_shadow_begin(void);

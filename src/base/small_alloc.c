@@ -12,39 +12,39 @@
 
 #define PAGE_BYTES ((size_t)16384)
 #define STEP_BYTES ((size_t)8)
-#define LARGEST ((size_t)512)
+#define LARGEST_BYTES ((size_t)512)
 #define REGION_BYTES (STEP_BYTES << 31) /* of addresses, which cost nothing; what is more comes from malloc */
 #define SUPPLY_BYTES ((size_t)1 << 20)  /* made usable at a time */
-enum { KINDS = LARGEST / STEP_BYTES };
+enum { SIZE_CLASSES = LARGEST_BYTES / STEP_BYTES };
 /* Empty pages that keep their memory. To return a page and to touch it again costs as much as a thousand allocations. */
 enum { KEPT_MAX = 64 };
 
-struct spot { /* a free one */
-    struct spot *next;
+struct free_slot { /* a free one */
+    struct free_slot *next;
 };
 
 struct page {                 /* its head; things of one size stand behind it */
     struct page *next, *prev; /* with room, of the same size */
-    struct spot *free;
-    uint32_t size, used, fresh; /* fresh: from here on nothing was ever there */
+    struct free_slot *free;
+    uint32_t size, used, first_unused; /* fresh: from here on nothing was ever there */
 };
-#define ROOM (PAGE_BYTES - sizeof(struct page))
+#define PAGE_CAPACITY (PAGE_BYTES - sizeof(struct page))
 
-struct kind {
+struct size_class {
     kap_mutex lock;
     struct page *first; /* with room */
 };
 
-static struct kind kinds[KINDS];
+static struct size_class size_classes[SIZE_CLASSES];
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static char *region; /* NULL: there is none */
 static kap_mutex supply_lock = KAP_MUTEX("base/small:supply");
 static size_t usable, handed_out; /* bytes of the region */
-static struct page **spare;       /* pages that hold nothing */
-static size_t nspare, cap_spare;
+static struct page **released;    /* pages that hold nothing */
+static size_t nreleased, released_cap;
 static struct page *kept[KEPT_MAX];
 static size_t nkept;
-static _Atomic size_t pages;
+static _Atomic size_t pages_in_use;
 
 /* With a sanitizer things come from malloc, behind a head: so it notices use after the end, and who frees them otherwise. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -52,12 +52,12 @@ static const bool has_own_pages = false;
 #else
 static const bool has_own_pages = true;
 #endif
-enum { HEAD = 16 };
+enum { SANITIZER_OFFSET = 16 };
 
-static void open_region(void)
+static void reserve_region(void)
 {
-    for (size_t i = 0; i < KINDS; i++)
-        kap_mutex_init(&kinds[i].lock, "base/small");
+    for (size_t i = 0; i < SIZE_CLASSES; i++)
+        kap_mutex_init(&size_classes[i].lock, "base/small");
     char *p = mmap(NULL, REGION_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (p == MAP_FAILED)
         return;
@@ -65,7 +65,7 @@ static void open_region(void)
     region = over ? p + PAGE_BYTES - over : p;
 }
 
-static bool is_of_region(const void *p)
+static bool is_in_region(const void *p)
 {
     return region && (uintptr_t)p - (uintptr_t)region < REGION_BYTES - SUPPLY_BYTES;
 }
@@ -77,8 +77,8 @@ static struct page *new_page(size_t size)
     kap_lock(&supply_lock);
     if (nkept > 0) {
         p = kept[--nkept];
-    } else if (nspare > 0) {
-        p = spare[--nspare];
+    } else if (nreleased > 0) {
+        p = released[--nreleased];
     } else if (region) {
         if (handed_out == usable && usable + SUPPLY_BYTES < REGION_BYTES &&
             mprotect(region + usable, SUPPLY_BYTES, PROT_READ | PROT_WRITE) == 0)
@@ -92,7 +92,7 @@ static struct page *new_page(size_t size)
     if (!p)
         return NULL;
     *p = (struct page){ .size = (uint32_t)size };
-    pages++;
+    pages_in_use++;
     return p;
 }
 
@@ -100,14 +100,14 @@ static void release_page(struct page *p)
 {
     madvise(p, PAGE_BYTES, MADV_DONTNEED);
     kap_lock(&supply_lock);
-    KAP_GROW(spare, cap_spare, nspare + 1);
-    spare[nspare++] = p;
+    KAP_GROW(released, released_cap, nreleased + 1);
+    released[nreleased++] = p;
     kap_unlock(&supply_lock);
 }
 
-static void give_page(struct page *p)
+static void retire_page(struct page *p)
 {
-    pages--;
+    pages_in_use--;
     kap_lock(&supply_lock);
     const bool is_kept = nkept < KEPT_MAX;
     if (is_kept)
@@ -129,7 +129,7 @@ void kap_small_trim(void)
         release_page(all[i]);
 }
 
-static void link_page(struct kind *k, struct page *p)
+static void link_page(struct size_class *k, struct page *p)
 {
     p->prev = NULL;
     p->next = k->first;
@@ -138,7 +138,7 @@ static void link_page(struct kind *k, struct page *p)
     k->first = p;
 }
 
-static void unlink_page(struct kind *k, struct page *p)
+static void unlink_page(struct size_class *k, struct page *p)
 {
     *(p->prev ? &p->prev->next : &k->first) = p->next;
     if (p->next)
@@ -147,30 +147,30 @@ static void unlink_page(struct kind *k, struct page *p)
 
 static bool is_full(const struct page *p)
 {
-    return !p->free && (p->fresh + 1) * (size_t)p->size > ROOM;
+    return !p->free && (p->first_unused + 1) * (size_t)p->size > PAGE_CAPACITY;
 }
 
-static void *take_spot(struct page *p)
+static void *take_slot(struct page *p)
 {
-    struct spot *s = p->free;
+    struct free_slot *s = p->free;
     if (s)
         p->free = s->next;
     else
-        s = (struct spot *)(void *)((char *)(p + 1) + (size_t)p->fresh++ * p->size);
+        s = (struct free_slot *)(void *)((char *)(p + 1) + (size_t)p->first_unused++ * p->size);
     if (p->free)
         kap_prefetch_for_write(p->free);
     p->used++;
     return s;
 }
 
-void *kap_small_take(size_t size)
+void *kap_small_alloc_paged(size_t size)
 {
-    pthread_once(&once, open_region);
-    if (size > LARGEST)
+    pthread_once(&once, reserve_region);
+    if (size > LARGEST_BYTES)
         return kap_alloc(size);
     const size_t steps = size ? (size + STEP_BYTES - 1) / STEP_BYTES : 1;
-    struct kind *k = &kinds[steps - 1];
-    void *thing = NULL;
+    struct size_class *k = &size_classes[steps - 1];
+    void *object = NULL;
     kap_lock(&k->lock);
     if (!k->first) {
         struct page *p = new_page(steps * STEP_BYTES);
@@ -179,23 +179,23 @@ void *kap_small_take(size_t size)
     }
     if (k->first) {
         struct page *p = k->first;
-        thing = take_spot(p);
+        object = take_slot(p);
         if (is_full(p))
             unlink_page(k, p);
     }
     kap_unlock(&k->lock);
-    return thing ? thing : kap_alloc(size);
+    return object ? object : kap_alloc(size);
 }
 
-void kap_small_give(void *thing)
+void kap_small_free_paged(void *object)
 {
-    if (!is_of_region(thing)) {
-        kap_free(thing);
+    if (!is_in_region(object)) {
+        kap_free(object);
         return;
     }
-    struct page *p = (struct page *)((uintptr_t)thing & ~(PAGE_BYTES - 1));
-    struct kind *k = &kinds[p->size / STEP_BYTES - 1];
-    struct spot *s = thing;
+    struct page *p = (struct page *)((uintptr_t)object & ~(PAGE_BYTES - 1));
+    struct size_class *k = &size_classes[p->size / STEP_BYTES - 1];
+    struct free_slot *s = object;
     kap_lock(&k->lock);
     if (is_full(p))
         link_page(k, p);
@@ -206,17 +206,17 @@ void kap_small_give(void *thing)
         unlink_page(k, p);
     kap_unlock(&k->lock);
     if (is_empty)
-        give_page(p);
+        retire_page(p);
 }
 
 size_t kap_small_bytes(void)
 {
-    return pages * PAGE_BYTES;
+    return pages_in_use * PAGE_BYTES;
 }
 
 uint32_t kap_small_number(const void *p)
 {
-    return is_of_region(p) ? (uint32_t)((size_t)((const char *)p - region) / STEP_BYTES) : 0;
+    return is_in_region(p) ? (uint32_t)((size_t)((const char *)p - region) / STEP_BYTES) : 0;
 }
 
 void *kap_small_at(uint32_t number)
@@ -226,7 +226,7 @@ void *kap_small_at(uint32_t number)
 
 void *kap_small_alloc(size_t size)
 {
-    return has_own_pages ? kap_small_take(size) : (char *)kap_alloc(HEAD + size) + HEAD;
+    return has_own_pages ? kap_small_alloc_paged(size) : (char *)kap_alloc(SANITIZER_OFFSET + size) + SANITIZER_OFFSET;
 }
 
 void *kap_small_calloc(size_t size)
@@ -237,7 +237,7 @@ void *kap_small_calloc(size_t size)
 void kap_small_free(void *p)
 {
     if (has_own_pages)
-        kap_small_give(p);
+        kap_small_free_paged(p);
     else if (p)
-        kap_free((char *)p - HEAD);
+        kap_free((char *)p - SANITIZER_OFFSET);
 }

@@ -13,8 +13,8 @@ void *kap_small_calloc(size_t size) __attribute__((malloc, returns_nonnull, allo
 void kap_small_free(void *p); /* of these two only; NULL is fine */
 
 /* The same without the detour of builds with a sanitizer, which detects use after free. For tests. */
-void *kap_small_take(size_t size) __attribute__((returns_nonnull));
-void kap_small_give(void *p);
+void *kap_small_alloc_paged(size_t size) __attribute__((returns_nonnull));
+void kap_small_free_paged(void *p);
 void kap_small_trim(void);    /* returns the memory of all empty pages */
 size_t kap_small_bytes(void); /* in pages that hold something */
 

@@ -8,19 +8,19 @@
 
 static inline void kap_sort(void *v, size_t n, size_t size, int (*cmp)(const void *, const void *))
 {
-    enum { SHORT = 16, SMALL = 64 };
-    char *all = v, one[SMALL];
-    if (n > SHORT || size > SMALL) {
+    enum { INSERTION_MAX_COUNT = 16, INSERTION_MAX_SIZE = 64 };
+    char *elements = v, moved[INSERTION_MAX_SIZE];
+    if (n > INSERTION_MAX_COUNT || size > INSERTION_MAX_SIZE) {
         qsort(v, n, size, cmp);
         return;
     }
     for (size_t i = 1; i < n; i++) {
         size_t to = i;
-        while (to > 0 && cmp(all + (to - 1) * size, all + i * size) > 0)
+        while (to > 0 && cmp(elements + (to - 1) * size, elements + i * size) > 0)
             to--;
-        memcpy(one, all + i * size, size);
-        memmove(all + (to + 1) * size, all + to * size, (i - to) * size);
-        memcpy(all + to * size, one, size);
+        memcpy(moved, elements + i * size, size);
+        memmove(elements + (to + 1) * size, elements + to * size, (i - to) * size);
+        memcpy(elements + to * size, moved, size);
     }
 }
 

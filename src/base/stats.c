@@ -6,13 +6,13 @@
 
 void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags)
 {
-    const char *const own[] = { "cluster_id", w->cluster_id, "host", w->hostname, "server_id", w->server_id };
-    const char *all[2 * MAX_TAGS + KAP_COUNT(own) + 1];
+    const char *const server_tags[] = { "cluster_id", w->cluster_id, "host", w->hostname, "server_id", w->server_id };
+    const char *all[2 * MAX_TAGS + KAP_COUNT(server_tags) + 1];
     size_t n = 0;
     for (; tags && tags[n] && n < 2 * (size_t)MAX_TAGS; n++)
         all[n] = tags[n];
-    for (size_t i = 0; i < KAP_COUNT(own); i++)
-        all[n++] = own[i];
+    for (size_t i = 0; i < KAP_COUNT(server_tags); i++)
+        all[n++] = server_tags[i];
     all[n] = NULL;
     w->form->begin(w->ctx, name, all);
 }

@@ -9,20 +9,20 @@
 #include <string.h>
 #include <unistd.h>
 
-struct moment {
+struct saved_clocks {
     char boot[KAP_BOOT_ID];
-    int64_t mono_ns, date_ns, wall_ns;
+    int64_t mono_ns, steady_ns, wall_ns;
 };
 
-static char *path_of(const char *folder)
+static char *make_clock_path(const char *folder)
 {
     return kap_asprintf("%s/clock", folder);
 }
 
-static bool read_moment(const char *folder, struct moment *ret)
+static bool read_saved_clocks(const char *folder, struct saved_clocks *ret)
 {
-    enum { BOOT, MONO, DATE, WALL, PARTS };
-    KAP_AUTO_FREE char *path = path_of(folder);
+    enum { BOOT, MONO, STEADY, WALL, PARTS };
+    KAP_AUTO_FREE char *path = make_clock_path(folder);
     char line[160] = "", *rest = line, *parts[PARTS + 1] = { NULL };
     FILE *f = fopen(path, "re");
     if (!f)
@@ -35,11 +35,11 @@ static bool read_moment(const char *folder, struct moment *ret)
         return false;
     snprintf(ret->boot, sizeof ret->boot, "%s", parts[1 + BOOT]);
     return kap_str_to_i64(kap_str(parts[1 + MONO]), &ret->mono_ns) &&
-           kap_str_to_i64(kap_str(parts[1 + DATE]), &ret->date_ns) &&
+           kap_str_to_i64(kap_str(parts[1 + STEADY]), &ret->steady_ns) &&
            kap_str_to_i64(kap_str(parts[1 + WALL]), &ret->wall_ns);
 }
 
-static void read_boot(char ret[KAP_BOOT_ID])
+static void read_boot_id(char ret[KAP_BOOT_ID])
 {
     FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
     if (!f || !fgets(ret, KAP_BOOT_ID, f))
@@ -52,20 +52,21 @@ struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *sy
 {
     const int64_t mono_ns = kap_clock_mono(system), wall_ns = kap_clock_wall(system);
     struct kap_steady s = { .system = system };
-    struct moment then;
+    struct saved_clocks saved;
     int64_t now_ns = wall_ns;
-    read_boot(s.boot);
-    if (folder && read_moment(folder, &then)) {
-        const bool is_same_run = strcmp(s.boot, "-") != 0 && strcmp(s.boot, then.boot) == 0 && mono_ns >= then.mono_ns;
-        now_ns = then.date_ns + (is_same_run ? mono_ns - then.mono_ns : KAP_MAX(wall_ns - then.wall_ns, 0));
+    read_boot_id(s.boot);
+    if (folder && read_saved_clocks(folder, &saved)) {
+        const bool is_same_boot = strcmp(s.boot, "-") != 0 && strcmp(s.boot, saved.boot) == 0 &&
+                                  mono_ns >= saved.mono_ns;
+        now_ns = saved.steady_ns + (is_same_boot ? mono_ns - saved.mono_ns : KAP_MAX(wall_ns - saved.wall_ns, 0));
     }
     s.ahead_ns = now_ns - mono_ns;
     return s;
 }
 
-bool kap_steady_keep(const struct kap_steady *s, const char *folder)
+bool kap_steady_save(const struct kap_steady *s, const char *folder)
 {
-    KAP_AUTO_FREE char *path = path_of(folder);
+    KAP_AUTO_FREE char *path = make_clock_path(folder);
     KAP_AUTO_FREE char *line = kap_asprintf("1 %s %" PRId64 " %" PRId64 " %" PRId64 "\n", s->boot,
                                             kap_clock_mono(s->system), kap_steady_now(s), kap_clock_wall(s->system));
     return kap_file_replace(path, kap_str(line), NULL) == KAP_OK;
@@ -83,7 +84,7 @@ int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns)
 
 /* --- records that are dated by the wall clock --- */
 
-static int64_t time_of_doubt(const struct kap_retention *r)
+static int64_t trust_delay_ns(const struct kap_retention *r)
 {
     return KAP_MIN(r->age_ns, 24 * KAP_HOUR);
 }
@@ -96,10 +97,10 @@ struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t
 
 void kap_retention_note_record(struct kap_retention *r, int64_t time_ns)
 {
-    if (time_ns <= 0 || time_ns > kap_clock_wall(r->system) - time_of_doubt(r))
+    if (time_ns <= 0 || time_ns > kap_clock_wall(r->system) - trust_delay_ns(r))
         return;
-    if (!r->is_from_record || time_ns - r->believed_ns > r->ahead_ns)
-        r->ahead_ns = time_ns - r->believed_ns;
+    if (!r->is_from_record || time_ns - r->trusted_at_ns > r->ahead_ns)
+        r->ahead_ns = time_ns - r->trusted_at_ns;
     r->is_from_record = true;
 }
 
@@ -108,9 +109,9 @@ int64_t kap_retention_find_limit(struct kap_retention *r)
     if (!r->age_ns)
         return INT64_MIN;
     const int64_t mono_ns = kap_clock_mono(r->system), ahead_ns = kap_clock_wall(r->system) - mono_ns;
-    if (ahead_ns < r->ahead_ns + KAP_S || mono_ns - r->believed_ns >= time_of_doubt(r)) {
+    if (ahead_ns < r->ahead_ns + KAP_S || mono_ns - r->trusted_at_ns >= trust_delay_ns(r)) {
         r->ahead_ns = ahead_ns;
-        r->believed_ns = mono_ns;
+        r->trusted_at_ns = mono_ns;
     }
     return mono_ns + r->ahead_ns - r->age_ns;
 }

@@ -25,7 +25,7 @@ struct kap_steady {
 
 struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *system); /* NULL: there is no folder */
 /* Notes the present moment in the folder; false: it could not be written, and the last note stays. */
-bool kap_steady_keep(const struct kap_steady *s, const char *folder);
+bool kap_steady_save(const struct kap_steady *s, const char *folder);
 int64_t kap_steady_now(const struct kap_steady *s);
 /* That date, as the wall clock counts at present. */
 int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns);
@@ -35,7 +35,7 @@ int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns);
 struct kap_retention {
     const struct kap_clock *system;
     int64_t age_ns;
-    int64_t ahead_ns, believed_ns; /* of the monotonic clock; when the wall clock was not further ahead */
+    int64_t ahead_ns, trusted_at_ns; /* of the monotonic clock; when the wall clock was not further ahead */
     bool is_from_record;
 };
 

@@ -103,7 +103,7 @@ bool kap_str_to_i64(struct kap_str s, int64_t *ret)
     return true;
 }
 
-static bool special_float(struct kap_str s, double *ret)
+static bool parse_special_float(struct kap_str s, double *ret)
 {
     const bool negative = s.n && s.p[0] == '-';
     if (s.n && (s.p[0] == '-' || s.p[0] == '+'))
@@ -119,14 +119,14 @@ bool kap_str_to_f64(struct kap_str s, double *ret)
 {
     double value;
     if (!kap_number_parse(s.p, s.n, &value))
-        return special_float(s, ret);
+        return parse_special_float(s, ret);
     if (isinf(value))
         return false; /* out of range */
     *ret = value;
     return true;
 }
 
-size_t kap_utf8_mark(struct kap_str s)
+size_t kap_utf8_bom_length(struct kap_str s)
 {
     return kap_str_has_prefix(s, KAP_STR("\xef\xbb\xbf")) ? 3 : 0;
 }
@@ -190,7 +190,7 @@ int kap_hex_digit(char c)
 }
 
 /* One [..] class at p[*i] (after the bracket) against c: 1, 0, -1 bad; *i is left behind the closing bracket. */
-static int glob_class(struct kap_str p, size_t *i, uint32_t c)
+static int glob_match_class(struct kap_str p, size_t *i, uint32_t c)
 {
     bool negated = false, hit = false, any = false;
     if (*i < p.n && p.p[*i] == '^') {
@@ -224,14 +224,14 @@ static int glob_class(struct kap_str p, size_t *i, uint32_t c)
     return hit != negated;
 }
 
-static bool glob_valid(struct kap_str p)
+static bool is_valid_glob(struct kap_str p)
 {
     for (size_t i = 0; i < p.n;) {
         if (p.p[i] == '\\') {
             if (i + 1 >= p.n)
                 return false;
             i += 2;
-        } else if (p.p[i++] == '[' && glob_class(p, &i, 0) < 0) {
+        } else if (p.p[i++] == '[' && glob_match_class(p, &i, 0) < 0) {
             return false;
         }
     }
@@ -239,7 +239,7 @@ static bool glob_valid(struct kap_str p)
 }
 
 /* Matches the single-character pattern item at p[*pi] against s[*si]; moves both on success. */
-static bool glob_one(struct kap_str p, size_t *pi, struct kap_str s, size_t *si)
+static bool glob_match_item(struct kap_str p, size_t *pi, struct kap_str s, size_t *si)
 {
     uint32_t c;
     size_t len = kap_utf8_decode(s.p + *si, s.n - *si, &c);
@@ -252,7 +252,7 @@ static bool glob_one(struct kap_str p, size_t *pi, struct kap_str s, size_t *si)
         if (p.p[i] == '?' && c == '/')
             return false;
         i++;
-        if (p.p[*pi] == '[' && glob_class(p, &i, c) != 1)
+        if (p.p[*pi] == '[' && glob_match_class(p, &i, c) != 1)
             return false;
     } else {
         if (p.p[i] == '\\')
@@ -269,18 +269,18 @@ static bool glob_one(struct kap_str p, size_t *pi, struct kap_str s, size_t *si)
 
 int kap_glob(struct kap_str p, struct kap_str s)
 {
-    if (!glob_valid(p))
+    if (!is_valid_glob(p))
         return -1;
-    size_t pi = 0, si = 0, star = SIZE_MAX, mark = 0;
+    size_t pi = 0, si = 0, star = SIZE_MAX, star_end = 0;
     while (si < s.n) {
         if (pi < p.n && p.p[pi] == '*') {
             star = ++pi;
-            mark = si;
-        } else if (pi < p.n && glob_one(p, &pi, s, &si)) {
+            star_end = si;
+        } else if (pi < p.n && glob_match_item(p, &pi, s, &si)) {
             /* moved on */
-        } else if (star != SIZE_MAX && s.p[mark] != '/') {
+        } else if (star != SIZE_MAX && s.p[star_end] != '/') {
             pi = star;
-            si = ++mark;
+            si = ++star_end;
         } else {
             return 0;
         }
@@ -290,7 +290,7 @@ int kap_glob(struct kap_str p, struct kap_str s)
     return pi == p.n;
 }
 
-static size_t distance(const char *a, const char *b, size_t limit)
+static size_t edit_distance(const char *a, const char *b, size_t limit)
 {
     const size_t n = strlen(a), m = strlen(b);
     if (n > 63 || m > 63 || (n > m ? n - m : m - n) > limit)
@@ -315,7 +315,7 @@ int kap_closest(const char *name, const char *const *names, size_t n)
     int best = -1;
     size_t best_distance = strlen(name) / 3 + 1;
     for (size_t i = 0; i < n; i++) {
-        const size_t d = distance(name, names[i], best_distance);
+        const size_t d = edit_distance(name, names[i], best_distance);
         if (d < best_distance || (best < 0 && d == best_distance)) {
             best = (int)i;
             best_distance = d;

@@ -56,7 +56,7 @@ size_t kap_utf8_decode(const char *p, size_t n, uint32_t *ret);
 size_t kap_utf8_encode(uint32_t rune, char out[4]);
 struct kap_str kap_utf8_cut(struct kap_str s, size_t max); /* the whole characters of its first `max` bytes */
 /* The bytes of the mark that some editors put before a text, 0 or 3. */
-size_t kap_utf8_mark(struct kap_str s);
+size_t kap_utf8_bom_length(struct kap_str s);
 int kap_hex_digit(char c); /* its value; -1: it is none */
 /* Shell-style glob as Go's path.Match: 1 match, 0 no match, -1 bad pattern. */
 int kap_glob(struct kap_str pattern, struct kap_str name);

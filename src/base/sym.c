@@ -11,9 +11,9 @@ struct table {
     _Atomic(struct kap_sym *) slots[];
 };
 
-static _Atomic(struct table *) current;
-static kap_mutex adding = KAP_MUTEX("base/sym:adding");
-static uint32_t count;
+static _Atomic(struct table *) current_table;
+static kap_mutex add_lock = KAP_MUTEX("base/sym:adding");
+static uint32_t nsymbols;
 static struct kap_arena *symbols; /* A write has hundreds of names, which should lie in few pages. */
 static struct table **retired;    /* kept reachable on purpose */
 static size_t nretired, retired_cap;
@@ -22,11 +22,11 @@ static size_t nretired, retired_cap;
 enum { FIRST_PIECE_BITS = 10, PIECES = 33 - FIRST_PIECE_BITS };
 static struct kap_sym **by_id[PIECES];
 
-static struct kap_sym **spot_of(uint32_t id, bool add)
+static struct kap_sym **find_id_slot(uint32_t id, bool may_allocate)
 {
     const unsigned piece = id >> FIRST_PIECE_BITS ? 32 - FIRST_PIECE_BITS - (unsigned)__builtin_clz(id) : 0;
     const uint32_t first = piece ? UINT32_C(1) << (FIRST_PIECE_BITS + piece - 1) : 0;
-    if (add && !by_id[piece])
+    if (may_allocate && !by_id[piece])
         by_id[piece] = KAP_ARRAY(struct kap_sym *, piece ? first : UINT32_C(1) << FIRST_PIECE_BITS);
     return &by_id[piece][id - first];
 }
@@ -38,7 +38,7 @@ static const union {
 } empty;
 const struct kap_sym *const kap_sym_empty = &empty.sym;
 
-static struct kap_sym *probe(const struct table *t, struct kap_str s, uint64_t hash)
+static struct kap_sym *find_symbol(const struct table *t, struct kap_str s, uint64_t hash)
 {
     if (!t)
         return NULL;
@@ -51,7 +51,7 @@ static struct kap_sym *probe(const struct table *t, struct kap_str s, uint64_t h
     }
 }
 
-static void add(struct table *t, struct kap_sym *y)
+static void insert_symbol(struct table *t, struct kap_sym *y)
 {
     size_t i = y->hash & (t->nslots - 1);
     while (atomic_load_explicit(&t->slots[i], memory_order_relaxed))
@@ -59,7 +59,7 @@ static void add(struct table *t, struct kap_sym *y)
     atomic_store_explicit(&t->slots[i], y, memory_order_release);
 }
 
-static struct table *grow(struct table *old)
+static struct table *grow_table(struct table *old)
 {
     const size_t nslots = old ? old->nslots * 2 : 1024;
     struct table *t = kap_calloc(1, sizeof *t + nslots * sizeof t->slots[0]);
@@ -67,19 +67,20 @@ static struct table *grow(struct table *old)
     for (size_t i = 0; old && i < old->nslots; i++) {
         struct kap_sym *y = atomic_load_explicit(&old->slots[i], memory_order_relaxed);
         if (y)
-            add(t, y);
+            insert_symbol(t, y);
     }
     if (old) {
         KAP_GROW(retired, retired_cap, nretired + 1);
         retired[nretired++] = old;
     }
-    atomic_store_explicit(&current, t, memory_order_release);
+    atomic_store_explicit(&current_table, t, memory_order_release);
     return t;
 }
 
 const struct kap_sym *kap_sym_find(struct kap_str s)
 {
-    return s.n ? probe(atomic_load_explicit(&current, memory_order_acquire), s, kap_str_hash(s)) : kap_sym_empty;
+    return s.n ? find_symbol(atomic_load_explicit(&current_table, memory_order_acquire), s, kap_str_hash(s))
+               : kap_sym_empty;
 }
 
 static bool is_word(struct kap_str s)
@@ -98,24 +99,24 @@ const struct kap_sym *kap_sym(struct kap_str s)
     if (found)
         return found;
     const uint64_t hash = kap_str_hash(s);
-    kap_lock(&adding);
-    struct table *t = atomic_load_explicit(&current, memory_order_relaxed);
-    struct kap_sym *y = probe(t, s, hash);
+    kap_lock(&add_lock);
+    struct table *t = atomic_load_explicit(&current_table, memory_order_relaxed);
+    struct kap_sym *y = find_symbol(t, s, hash);
     if (!y) {
-        if (!t || (count + 1) * 2 > t->nslots)
-            t = grow(t);
+        if (!t || (nsymbols + 1) * 2 > t->nslots)
+            t = grow_table(t);
         if (!symbols)
             symbols = kap_arena_new_for(32 << 10);
         y = kap_arena_alloc(symbols, KAP_MAX(sizeof *y, offsetof(struct kap_sym, s) + s.n + 1));
-        y->id = ++count;
+        y->id = ++nsymbols;
         y->n = (uint32_t)s.n;
         y->hash = hash;
         y->is_word = is_word(s);
         memcpy(y->s, s.p, s.n);
-        *spot_of(y->id, true) = y;
-        add(t, y);
+        *find_id_slot(y->id, true) = y;
+        insert_symbol(t, y);
     }
-    kap_unlock(&adding);
+    kap_unlock(&add_lock);
     return y;
 }
 
@@ -127,7 +128,7 @@ const struct kap_sym *kap_sym_c(const char *s)
 /* An ID comes from a symbol that was complete. */
 const struct kap_sym *kap_sym_at(uint32_t id)
 {
-    return id ? *spot_of(id, false) : kap_sym_empty;
+    return id ? *find_id_slot(id, false) : kap_sym_empty;
 }
 
 int kap_sym_cmp(const struct kap_sym *a, const struct kap_sym *b)

@@ -5,17 +5,17 @@
 #include "base/small_alloc.h"
 
 enum {
-    FEWEST = 8,
-    KEPT = 4096,        /* places that an empty table keeps, at most */
-    SPARSE_MAX = 16384, /* A table with more entries always stays dense, to save memory. */
+    MIN_SLOTS = 8,
+    EMPTY_SLOTS_MAX = 4096, /* places that an empty table keeps, at most */
+    SPARSE_MAX = 16384,     /* A table with more entries always stays dense, to save memory. */
 };
-#define REMOVED UINT32_MAX           /* stands where a item was, so that those behind it are found */
+#define TOMBSTONE UINT32_MAX         /* stands where a item was, so that those behind it are found */
 #define IS_OTHER (UINT32_C(1) << 31) /* the rest is a place in `others` */
 #define MIX UINT32_C(0x9e3779b1)     /* hashes may be small numbers */
 
 void kap_table_done(struct kap_table *t)
 {
-    kap_free(t->places);
+    kap_free(t->slots);
     kap_free((void *)t->others);
     *t = (struct kap_table){ 0 };
 }
@@ -23,20 +23,20 @@ void kap_table_done(struct kap_table *t)
 /* ---- numbers of items ---- */
 
 /* A free place among the others holds the next free one + 1. */
-static uint32_t number_of(struct kap_table *t, void *item)
+static uint32_t assign_number(struct kap_table *t, void *item)
 {
     const uint32_t number = kap_small_number(item);
     if (number)
         return number;
-    uint32_t place = t->free_other;
-    if (place) {
-        t->free_other = (uint32_t)(uintptr_t)t->others[--place];
+    uint32_t index = t->free_other;
+    if (index) {
+        t->free_other = (uint32_t)(uintptr_t)t->others[--index];
     } else {
         KAP_GROW(t->others, t->others_cap, t->nothers + 1);
-        place = t->nothers++;
+        index = t->nothers++;
     }
-    t->others[place] = item;
-    return IS_OTHER | place;
+    t->others[index] = item;
+    return IS_OTHER | index;
 }
 
 static void *item_of(const struct kap_table *t, uint32_t number)
@@ -44,34 +44,34 @@ static void *item_of(const struct kap_table *t, uint32_t number)
     return number & IS_OTHER ? t->others[number & ~IS_OTHER] : kap_small_at(number);
 }
 
-static void forget_number(struct kap_table *t, uint32_t number)
+static void release_number(struct kap_table *t, uint32_t number)
 {
     if (!(number & IS_OTHER))
         return;
-    const uint32_t place = number & ~IS_OTHER;
-    t->others[place] = (void *)(uintptr_t)t->free_other;
-    t->free_other = place + 1;
+    const uint32_t index = number & ~IS_OTHER;
+    t->others[index] = (void *)(uintptr_t)t->free_other;
+    t->free_other = index + 1;
 }
 
 /* ---- places ---- */
 
-static size_t place_of(const struct kap_table *t, uint64_t hash, size_t step)
+static size_t slot_index(const struct kap_table *t, uint64_t hash, size_t step)
 {
-    const size_t home = (uint64_t)((uint32_t)hash * MIX) * t->nplaces >> 32, place = home + step;
-    return place < t->nplaces ? place : place - t->nplaces;
+    const size_t home = (uint64_t)((uint32_t)hash * MIX) * t->nslots >> 32, index = home + step;
+    return index < t->nslots ? index : index - t->nslots;
 }
 
-static void insert(struct kap_table *t, struct kap_table_place added)
+static void insert_slot(struct kap_table *t, struct kap_table_slot added)
 {
-    size_t step = 0, place;
-    while (t->places[place = place_of(t, added.hash, step)].item)
+    size_t step = 0, index;
+    while (t->slots[index = slot_index(t, added.hash, step)].item)
         step++;
-    t->places[place] = added;
+    t->slots[index] = added;
     t->used++;
 }
 
 /* Each removal leaves a tombstone, which lengthens searches until the table is rebuilt. */
-static bool has_turnover(const struct kap_table *t)
+static bool should_be_sparse(const struct kap_table *t)
 {
     return t->n <= SPARSE_MAX && t->used - t->n > t->n / 4;
 }
@@ -80,19 +80,19 @@ static bool has_turnover(const struct kap_table *t)
 static void rebuild(struct kap_table *t, bool is_sparse)
 {
     const struct kap_table old = *t;
-    t->nplaces = KAP_MAX(is_sparse ? 4 * t->n : t->n + t->n / 3 * 2 + 2, (uint32_t)FEWEST);
-    t->places = KAP_ARRAY(struct kap_table_place, t->nplaces);
+    t->nslots = KAP_MAX(is_sparse ? 4 * t->n : t->n + t->n / 3 * 2 + 2, (uint32_t)MIN_SLOTS);
+    t->slots = KAP_ARRAY(struct kap_table_slot, t->nslots);
     t->used = 0;
     t->rebuilt++;
-    for (size_t i = 0; i < old.nplaces; i++)
-        if (old.places[i].item && old.places[i].item != REMOVED)
-            insert(t, old.places[i]);
-    kap_free(old.places);
+    for (size_t i = 0; i < old.nslots; i++)
+        if (old.slots[i].item && old.slots[i].item != TOMBSTONE)
+            insert_slot(t, old.slots[i]);
+    kap_free(old.slots);
 }
 
 void kap_table_fit(struct kap_table *t)
 {
-    if (t->nplaces > FEWEST && t->n < t->nplaces / 4)
+    if (t->nslots > MIN_SLOTS && t->n < t->nslots / 4)
         rebuild(t, false);
     if (t->n == 0) {
         kap_free((void *)KAP_STEAL(t->others));
@@ -102,21 +102,21 @@ void kap_table_fit(struct kap_table *t)
 
 void kap_table_add(struct kap_table *t, uint64_t hash, void *item)
 {
-    const bool is_sparse = has_turnover(t);
-    if (8 * ((uint64_t)t->used + 1) > (is_sparse ? 4 : 7) * (uint64_t)t->nplaces)
+    const bool is_sparse = should_be_sparse(t);
+    if (8 * ((uint64_t)t->used + 1) > (is_sparse ? 4 : 7) * (uint64_t)t->nslots)
         rebuild(t, is_sparse);
-    insert(t, (struct kap_table_place){ (uint32_t)hash, number_of(t, item) });
+    insert_slot(t, (struct kap_table_slot){ (uint32_t)hash, assign_number(t, item) });
     t->n++;
 }
 
 void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at)
 {
-    const size_t n = t->nplaces;
-    for (size_t step = *at, place = place_of(t, hash, step); step++ < n; place = place + 1 < n ? place + 1 : 0) {
-        const struct kap_table_place p = t->places[place];
+    const size_t n = t->nslots;
+    for (size_t step = *at, index = slot_index(t, hash, step); step++ < n; index = index + 1 < n ? index + 1 : 0) {
+        const struct kap_table_slot p = t->slots[index];
         if (!p.item)
             break;
-        if (p.hash == (uint32_t)hash && p.item != REMOVED) {
+        if (p.hash == (uint32_t)hash && p.item != TOMBSTONE) {
             *at = step;
             return item_of(t, p.item);
         }
@@ -124,56 +124,56 @@ void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at)
     return NULL;
 }
 
-void kap_table_expect(const struct kap_table *t, uint64_t hash)
+void kap_table_prefetch(const struct kap_table *t, uint64_t hash)
 {
-    if (t->places)
-        kap_prefetch(&t->places[place_of(t, hash, 0)]);
+    if (t->slots)
+        kap_prefetch(&t->slots[slot_index(t, hash, 0)]);
 }
 
 /* NULL: it is not there. */
-static struct kap_table_place *find(const struct kap_table *t, uint64_t hash, const void *item)
+static struct kap_table_slot *find_slot(const struct kap_table *t, uint64_t hash, const void *item)
 {
     const void *found;
     for (size_t at = 0; (found = kap_table_match(t, hash, &at));)
         if (found == item)
-            return &t->places[place_of(t, hash, at - 1)];
+            return &t->slots[slot_index(t, hash, at - 1)];
     return NULL;
 }
 
 void kap_table_replace(struct kap_table *t, uint64_t hash, const void *item, void *by)
 {
-    struct kap_table_place *p = find(t, hash, item);
-    forget_number(t, p->item);
-    p->item = number_of(t, by);
+    struct kap_table_slot *p = find_slot(t, hash, item);
+    release_number(t, p->item);
+    p->item = assign_number(t, by);
 }
 
 void kap_table_remove(struct kap_table *t, uint64_t hash, const void *item)
 {
-    struct kap_table_place *p = find(t, hash, item);
+    struct kap_table_slot *p = find_slot(t, hash, item);
     if (!p)
         return;
-    forget_number(t, p->item);
-    p->item = REMOVED;
-    if (--t->n == 0 && t->nplaces > KEPT) {
+    release_number(t, p->item);
+    p->item = TOMBSTONE;
+    if (--t->n == 0 && t->nslots > EMPTY_SLOTS_MAX) {
         const uint32_t rebuilt = t->rebuilt;
         kap_table_done(t);
         t->rebuilt = rebuilt + 1;
         return;
     }
     /* Where nothing stands behind it, nothing has to be found over it. */
-    for (size_t i = (size_t)(p - t->places); t->places[i].item == REMOVED; i = (i ? i : t->nplaces) - 1) {
-        if (t->places[i + 1 < t->nplaces ? i + 1 : 0].item)
+    for (size_t i = (size_t)(p - t->slots); t->slots[i].item == TOMBSTONE; i = (i ? i : t->nslots) - 1) {
+        if (t->slots[i + 1 < t->nslots ? i + 1 : 0].item)
             break;
-        t->places[i].item = 0;
+        t->slots[i].item = 0;
         t->used--;
     }
 }
 
 void *kap_table_next(const struct kap_table *t, size_t *i)
 {
-    while (*i < t->nplaces) {
-        const uint32_t number = t->places[(*i)++].item;
-        if (number && number != REMOVED)
+    while (*i < t->nslots) {
+        const uint32_t number = t->slots[(*i)++].item;
+        if (number && number != TOMBSTONE)
             return item_of(t, number);
     }
     return NULL;

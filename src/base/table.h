@@ -14,15 +14,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct kap_table_place {
+struct kap_table_slot {
     uint32_t hash;
     uint32_t item; /* its number; 0: the place is free */
 };
 
 struct kap_table {
-    struct kap_table_place *places;
+    struct kap_table_slot *slots;
     void **others; /* items that have no number in small_alloc.h */
-    uint32_t n, used, nplaces;
+    uint32_t n, used, nslots;
     uint32_t nothers, others_cap, free_other;
     uint32_t rebuilt; /* how often: its items are at other places then */
 };
@@ -31,7 +31,7 @@ void kap_table_done(struct kap_table *t);
 void kap_table_add(struct kap_table *t, uint64_t hash, void *item);
 /* The next item with that hash, or with one that is alike; *at is 0 at first. NULL: there is none. */
 void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at);
-void kap_table_expect(const struct kap_table *t, uint64_t hash); /* prefetches where that hash is looked for */
+void kap_table_prefetch(const struct kap_table *t, uint64_t hash); /* prefetches where that hash is looked for */
 void kap_table_replace(struct kap_table *t, uint64_t hash, const void *item, void *by); /* item is there */
 void kap_table_remove(struct kap_table *t, uint64_t hash, const void *item);            /* nothing if it is not there */
 /* Iterate: size_t i = 0; while ((x = kap_table_next(t, &i))) ...; removing is allowed, adding is not. */

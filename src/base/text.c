@@ -12,11 +12,11 @@ struct encoding {
     const char *name;
     unsigned width; /* bytes of a unit; 1: UTF-8 */
     bool big_endian;
-    size_t mark; /* bytes */
+    size_t bom_bytes; /* bytes */
 };
 
 /* By the mark; without one by the first character, which is ASCII in scripts, YAML, JSON and TOML. */
-static struct encoding encoding_of(struct kap_str s)
+static struct encoding detect_encoding(struct kap_str s)
 {
     static const struct {
         char mark[5], first[5]; /* x: a byte that is not zero */
@@ -29,16 +29,16 @@ static struct encoding encoding_of(struct kap_str s)
     };
     for (size_t i = 0; i < KAP_COUNT(known); i++) {
         struct encoding e = known[i].is;
-        if (s.n >= e.mark && memcmp(s.p, known[i].mark, e.mark) == 0)
+        if (s.n >= e.bom_bytes && memcmp(s.p, known[i].mark, e.bom_bytes) == 0)
             return e;
-        bool fits = s.n >= e.mark;
-        for (size_t k = 0; k < e.mark && fits; k++)
+        bool fits = s.n >= e.bom_bytes;
+        for (size_t k = 0; k < e.bom_bytes && fits; k++)
             fits = (known[i].first[k] == 'x') == (s.p[k] != '\0');
-        e.mark = 0;
+        e.bom_bytes = 0;
         if (fits)
             return e;
     }
-    return (struct encoding){ "UTF-8", 1, false, kap_utf8_mark(s) };
+    return (struct encoding){ "UTF-8", 1, false, kap_utf8_bom_length(s) };
 }
 
 static uint32_t unit_at(const struct encoding *e, struct kap_str s, size_t at)
@@ -50,7 +50,7 @@ static uint32_t unit_at(const struct encoding *e, struct kap_str s, size_t at)
 }
 
 /* Bytes of the character at `at`, 0: there is none. */
-static size_t take_rune(const struct encoding *e, struct kap_str s, size_t at, uint32_t *ret)
+static size_t decode_rune(const struct encoding *e, struct kap_str s, size_t at, uint32_t *ret)
 {
     if (s.n - at < e->width)
         return 0;
@@ -66,13 +66,14 @@ static size_t take_rune(const struct encoding *e, struct kap_str s, size_t at, u
     return 4;
 }
 
-static enum kap_status convert(const struct encoding *e, struct kap_str s, struct kap_buf *out, struct kap_error *err)
+static enum kap_status convert_to_utf8(const struct encoding *e, struct kap_str s, struct kap_buf *out,
+                                       struct kap_error *err)
 {
     size_t line = 1;
-    for (size_t at = e->mark; at < s.n;) {
+    for (size_t at = e->bom_bytes; at < s.n;) {
         uint32_t rune;
         char utf8[4];
-        const size_t n = take_rune(e, s, at, &rune);
+        const size_t n = decode_rune(e, s, at, &rune);
         if (n == 0)
             return kap_fail(err, KAP_EINVAL, "line %zu: the file looks like %s, but has half a character there", line,
                             e->name);
@@ -86,7 +87,7 @@ static enum kap_status convert(const struct encoding *e, struct kap_str s, struc
 /* --- what is left is UTF-8 --- */
 
 /* The bytes from 0x80 to 0x9f; those above are the same in Unicode. */
-static uint32_t in_windows_1252(uint8_t byte)
+static uint32_t decode_windows_1252(uint8_t byte)
 {
     static const uint16_t runes[32] = { 0x20ac, 0,      0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021,
                                         0x02c6, 0x2030, 0x0160, 0x2039, 0x0152, 0,      0x017d, 0,
@@ -95,10 +96,10 @@ static uint32_t in_windows_1252(uint8_t byte)
     return byte >= 0xa0 ? byte : runes[byte - 0x80];
 }
 
-static enum kap_status not_utf8(size_t line, uint8_t byte, struct kap_error *err)
+static enum kap_status fail_not_utf8(size_t line, uint8_t byte, struct kap_error *err)
 {
     char utf8[5] = "";
-    const uint32_t rune = in_windows_1252(byte);
+    const uint32_t rune = decode_windows_1252(byte);
     if (rune == 0)
         return kap_fail(err, KAP_EINVAL, "line %zu: the byte 0x%02x is not UTF-8: save the file as UTF-8", line, byte);
     utf8[kap_utf8_encode(rune, utf8)] = '\0';
@@ -109,10 +110,10 @@ static enum kap_status not_utf8(size_t line, uint8_t byte, struct kap_error *err
         line, byte, utf8);
 }
 
-enum { MARK = 0xfeff, DOS_END = 0x1a };
+enum { BOM = 0xfeff, DOS_END = 0x1a };
 
-/* `is_clean`: it can be taken as it is, see take_over(). */
-static enum kap_status check(struct kap_str s, bool *is_clean, struct kap_error *err)
+/* `is_clean`: it can be taken as it is, see normalize_text(). */
+static enum kap_status validate_utf8(struct kap_str s, bool *is_clean, struct kap_error *err)
 {
     size_t line = 1;
     *is_clean = s.n == 0 || s.p[s.n - 1] != DOS_END;
@@ -121,25 +122,25 @@ static enum kap_status check(struct kap_str s, bool *is_clean, struct kap_error 
         uint32_t rune;
         n = c < 0x80 ? 1 : kap_utf8_decode(s.p + at, s.n - at, &rune);
         if (n == 0)
-            return not_utf8(line, c, err);
+            return fail_not_utf8(line, c, err);
         if (c == '\0')
             return kap_fail(err, KAP_EINVAL, "line %zu: a null character, which no text has", line);
         line += c == '\n' || (c == '\r' && (at + 1 == s.n || s.p[at + 1] != '\n'));
-        *is_clean = *is_clean && c != '\r' && !(n == 3 && rune == MARK);
+        *is_clean = *is_clean && c != '\r' && !(n == 3 && rune == BOM);
     }
     return KAP_OK;
 }
 
 /* Without the mark; CR LF and CR become LF. Where files were put one behind the other, the marks of the later ones stand at the
  * beginning of a line, and `copy a+b` of Windows has added a character for the end. */
-static void take_over(struct kap_str s, bool is_clean, struct kap_buf *text)
+static void normalize_text(struct kap_str s, bool is_clean, struct kap_buf *text)
 {
     size_t n = 0;
     while (!is_clean && s.n && s.p[s.n - 1] == DOS_END)
         s.n--;
     for (size_t at = 0; !is_clean && at < s.n; at++) {
         const bool before_feed = s.p[at] == '\r' && at + 1 < s.n && s.p[at + 1] == '\n';
-        if ((n == 0 || text->p[n - 1] == '\n') && kap_utf8_mark(kap_strn(s.p + at, s.n - at)))
+        if ((n == 0 || text->p[n - 1] == '\n') && kap_utf8_bom_length(kap_strn(s.p + at, s.n - at)))
             at += 2;
         else if (!before_feed)
             text->p[n++] = (char)(s.p[at] == '\r' ? '\n' : s.p[at]);
@@ -155,20 +156,20 @@ static void take_over(struct kap_str s, bool is_clean, struct kap_buf *text)
 enum kap_status kap_text_decode(struct kap_buf *text, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf converted = { 0 };
-    const struct encoding e = encoding_of(kap_buf_str(text));
-    struct kap_str s = kap_strn(kap_buf_str(text).p + e.mark, text->n - e.mark);
+    const struct encoding e = detect_encoding(kap_buf_str(text));
+    struct kap_str s = kap_strn(kap_buf_str(text).p + e.bom_bytes, text->n - e.bom_bytes);
     bool is_clean;
     if (e.width > 1) {
-        KAP_TRY(convert(&e, kap_buf_str(text), &converted, err));
+        KAP_TRY(convert_to_utf8(&e, kap_buf_str(text), &converted, err));
         s = kap_buf_str(&converted);
     }
-    KAP_TRY(check(s, &is_clean, err));
+    KAP_TRY(validate_utf8(s, &is_clean, err));
     if (s.n > text->n) { /* UTF-16 of texts that need three bytes for a character */
         kap_buf_done(text);
         kap_buf_add(text, s);
     }
     if (text->p)
-        take_over(s, is_clean, text);
+        normalize_text(s, is_clean, text);
     return KAP_OK;
 }
 
@@ -176,10 +177,10 @@ void kap_text_save_like(struct kap_buf *text, struct kap_str file)
 {
     struct kap_buf out = { 0 };
     const char *feed = memchr(file.p, '\n', file.n);
-    const bool returns = feed && feed > file.p && feed[-1] == '\r';
-    kap_buf_addn(&out, file.p, kap_utf8_mark(file));
+    const bool uses_crlf = feed && feed > file.p && feed[-1] == '\r';
+    kap_buf_addn(&out, file.p, kap_utf8_bom_length(file));
     for (size_t i = 0; i < text->n; i++) {
-        if (returns && text->p[i] == '\n')
+        if (uses_crlf && text->p[i] == '\n')
             kap_buf_addc(&out, '\r');
         kap_buf_addc(&out, text->p[i]);
     }
@@ -212,8 +213,8 @@ enum kap_status kap_data_read_file(const char *path, size_t max, struct kap_buf 
         return kap_fail(err, errno == ENOENT ? KAP_ENOTFOUND : KAP_EIO, "open %s: %s", path, strerror(errno));
     char block[8192];
     const size_t before = out->n;
-    struct stat known;
-    const bool is_larger = fstat(fileno(f), &known) == 0 && S_ISREG(known.st_mode) && known.st_size > (off_t)max;
+    struct stat st;
+    const bool is_larger = fstat(fileno(f), &st) == 0 && S_ISREG(st.st_mode) && st.st_size > (off_t)max;
     for (size_t n; !is_larger && out->n - before <= max && (n = fread(block, 1, sizeof block, f)) > 0;)
         kap_buf_addn(out, block, n);
     const int failed = ferror(f) ? errno : 0;

@@ -12,9 +12,9 @@
 
 /* Signals for a thread's own faults: blocked, they would end the process without a message. And the timer of a
  * profile, which interrupts the running thread. */
-static const int own_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGPROF };
+static const int unblocked_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGPROF };
 
-struct start {
+struct thread_args {
     void *(*fn)(void *arg);
     void *arg;
     char name[16]; /* as the kernel has them */
@@ -41,9 +41,9 @@ void kap_thread_signal_stack(void)
 }
 
 /* The thread names itself, which is one call; for others it would take a file of /proc. */
-static void *begin(void *arg)
+static void *run_thread(void *arg)
 {
-    const struct start s = *(const struct start *)arg;
+    const struct thread_args s = *(const struct thread_args *)arg;
     kap_free(arg);
     pthread_setname_np(pthread_self(), s.name);
     void *signal_stack = add_signal_stack();
@@ -59,15 +59,15 @@ int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), v
 {
     sigset_t all, before;
     sigfillset(&all);
-    for (size_t i = 0; i < sizeof own_signals / sizeof own_signals[0]; i++)
-        sigdelset(&all, own_signals[i]);
+    for (size_t i = 0; i < sizeof unblocked_signals / sizeof unblocked_signals[0]; i++)
+        sigdelset(&all, unblocked_signals[i]);
     sigdelset(&all, KAP_SIGNAL_STACK);
-    struct start *s = KAP_NEW(struct start);
+    struct thread_args *s = KAP_NEW(struct thread_args);
     s->fn = fn;
     s->arg = arg;
     snprintf(s->name, sizeof s->name, "%s", name);
     pthread_sigmask(SIG_BLOCK, &all, &before); /* inherited by the new thread */
-    const int rc = pthread_create(ret, NULL, begin, s);
+    const int rc = pthread_create(ret, NULL, run_thread, s);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (rc != 0)
         kap_free(s);

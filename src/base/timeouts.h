@@ -8,7 +8,7 @@
 /* ---- since the last message of another member ---- */
 
 #define KAP_HEARTBEAT_NS (500 * KAP_MS)          /* the longest time between two messages about alerts */
-#define KAP_AWAIT_STATE_NS (100 * KAP_MS)        /* the same to members that are missed */
+#define KAP_FAST_HEARTBEAT_NS (100 * KAP_MS)     /* the same to members that are missed */
 #define KAP_WRITE_WAIT_NS (800 * KAP_MS)         /* a write is answered without it */
 #define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS)    /* it is slow or cut off, or this member is */
 #define KAP_LEASE_NS (1500 * KAP_MS)             /* the leader stops sending alerts */

@@ -11,66 +11,67 @@
 #define RETRY_NS (100 * KAP_MS) /* when the system has no thread for a run */
 
 static kap_mutex lock = KAP_MUTEX("base/timer"); /* of all timers, and of what follows */
-static pthread_cond_t changed = PTHREAD_COND_INITIALIZER, ended = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t schedule_changed = PTHREAD_COND_INITIALIZER, run_ended = PTHREAD_COND_INITIALIZER;
 static struct kap_timer *timers; /* A server has about fifteen. */
 static bool has_thread;
-static int64_t wakes_ns = KAP_TIMER_IDLE; /* when the thread looks at the timers next */
+static int64_t next_wake_ns = KAP_TIMER_IDLE; /* when the thread looks at the timers next */
 
 /* The clock of kap_cond_wait_for(). */
-static int64_t now(void)
+static int64_t read_monotonic_ns(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
     return t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-static void run(void *arg);
+static void run_timer(void *arg);
 
 /* With the lock held. Begins the run if it is due, and else makes sure that the thread wakes in time. */
-static void plan(struct kap_timer *t, int64_t within_ns)
+static void schedule_timer(struct kap_timer *t, int64_t within_ns)
 {
-    const int64_t now_ns = now();
+    const int64_t now_ns = read_monotonic_ns();
     if (within_ns < t->due_ns - now_ns && within_ns != KAP_TIMER_IDLE)
         t->due_ns = now_ns + within_ns;
-    if (t->runs || !t->fn)
+    if (t->is_running || !t->fn)
         return;
     if (t->due_ns <= now_ns) {
-        t->runs = kap_run_in_background(t->name, run, t);
-        t->due_ns = t->runs ? KAP_TIMER_IDLE : now_ns + RETRY_NS;
+        t->is_running = kap_run_in_background(t->name, run_timer, t);
+        t->due_ns = t->is_running ? KAP_TIMER_IDLE : now_ns + RETRY_NS;
     }
-    if (t->due_ns < wakes_ns) {
-        wakes_ns = t->due_ns;
-        pthread_cond_signal(&changed);
+    if (t->due_ns < next_wake_ns) {
+        next_wake_ns = t->due_ns;
+        pthread_cond_signal(&schedule_changed);
     }
 }
 
-static void run(void *arg)
+static void run_timer(void *arg)
 {
     struct kap_timer *t = arg;
     kap_lock(&lock);
-    while (t->fn && t->runs) {
+    while (t->fn && t->is_running) {
         const kap_timer_fn fn = t->fn;
         t->due_ns = KAP_TIMER_IDLE;
         kap_unlock(&lock);
         const int64_t next_ns = fn(t->ctx);
         kap_lock(&lock);
-        plan(t, next_ns);
-        t->runs = t->due_ns <= now(); /* A run that is due already keeps this thread. */
+        schedule_timer(t, next_ns);
+        t->is_running = t->due_ns <= read_monotonic_ns(); /* A run that is due already keeps this thread. */
     }
-    t->runs = false;
-    plan(t, KAP_TIMER_IDLE);
-    pthread_cond_broadcast(&ended);
+    t->is_running = false;
+    schedule_timer(t, KAP_TIMER_IDLE);
+    pthread_cond_broadcast(&run_ended);
     kap_unlock(&lock);
 }
 
-static void *watch(void *arg)
+static void *run_scheduler(void *arg)
 {
     kap_lock(&lock);
     for (;;) {
-        wakes_ns = KAP_TIMER_IDLE;
+        next_wake_ns = KAP_TIMER_IDLE;
         for (struct kap_timer *t = timers; t; t = t->next)
-            plan(t, KAP_TIMER_IDLE);
-        (void)kap_cond_wait_for(&changed, &lock, KAP_MIN(KAP_MAX(wakes_ns - now(), 0), KAP_HOUR));
+            schedule_timer(t, KAP_TIMER_IDLE);
+        (void)kap_cond_wait_for(&schedule_changed, &lock,
+                                KAP_MIN(KAP_MAX(next_wake_ns - read_monotonic_ns(), 0), KAP_HOUR));
     }
     return NULL;
 }
@@ -79,19 +80,19 @@ void kap_timer_start(struct kap_timer *t, const char *name, kap_timer_fn fn, voi
 {
     pthread_t thread;
     kap_lock(&lock);
-    if (!has_thread && kap_thread_start(&thread, "timers", watch, NULL) != 0)
+    if (!has_thread && kap_thread_start(&thread, "timers", run_scheduler, NULL) != 0)
         kap_abort("cannot start the thread of the timers");
     has_thread = true;
     *t = (struct kap_timer){ .next = timers, .name = name, .fn = fn, .ctx = ctx, .due_ns = KAP_TIMER_IDLE };
     timers = t;
-    plan(t, first_ns);
+    schedule_timer(t, first_ns);
     kap_unlock(&lock);
 }
 
 void kap_timer_within(struct kap_timer *t, int64_t ns)
 {
     kap_lock(&lock);
-    plan(t, ns);
+    schedule_timer(t, ns);
     kap_unlock(&lock);
 }
 
@@ -106,8 +107,8 @@ bool kap_timer_stop(struct kap_timer *t)
             break;
         }
     }
-    while (t->runs)
-        kap_cond_wait(&ended, &lock);
+    while (t->is_running)
+        kap_cond_wait(&run_ended, &lock);
     kap_unlock(&lock);
     return was_started;
 }

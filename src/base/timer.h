@@ -18,7 +18,7 @@ struct kap_timer { /* Zero: stopped. The members are private. */
     kap_timer_fn fn;
     void *ctx;
     int64_t due_ns;
-    bool runs;
+    bool is_running;
 };
 
 /* `name` is a literal, see kap_thread_start(). `t` is borrowed until it is stopped. */

@@ -7,10 +7,10 @@
 #include <assert.h>
 #include <stdio.h>
 
-#define FOLDER "/usr/share/zoneinfo/"
+#define ZONEINFO_FOLDER "/usr/share/zoneinfo/"
 enum { FILE_MAX_BYTES = 1 << 20, DAY_S = 86400 };
 
-struct change { /* M3.5.0/2, J60, 59 */
+struct yearly_change { /* M3.5.0/2, J60, 59 */
     enum { NEVER, WEEKDAY, DAY_WITHOUT_LEAP, DAY } kind;
     int month, week, day;
     int64_t at_s; /* of the day, by the clocks before */
@@ -27,9 +27,9 @@ struct kap_tz {
     int32_t first_s;  /* before the first */
     /* after the last one */
     bool has_rule;
-    int64_t usual_s, summer_s;
-    struct change begin, end;   /* of summer; NEVER: there is none */
-    struct abbreviation *names; /* before the first change, and from each on; NULL: the zone has no file */
+    int64_t standard_s, summer_s;
+    struct yearly_change begin, end; /* of summer; NEVER: there is none */
+    struct abbreviation *names;      /* before the first change, and from each on; NULL: the zone has no file */
 };
 
 const struct kap_tz kap_tz_local = { 0 };
@@ -38,21 +38,21 @@ const struct kap_tz kap_tz_local = { 0 };
 
 struct reader {
     struct kap_str in;
-    bool bad;
+    bool has_failed;
 };
 
-static struct kap_str take(struct reader *r, uint64_t n)
+static struct kap_str take_bytes(struct reader *r, uint64_t n)
 {
     if (n > r->in.n)
-        r->bad = true;
-    if (r->bad)
+        r->has_failed = true;
+    if (r->has_failed)
         return KAP_STR("");
     const struct kap_str s = kap_strn(r->in.p, (size_t)n);
     r->in = kap_strn(r->in.p + n, r->in.n - (size_t)n);
     return s;
 }
 
-static int64_t big_endian(const char *p, size_t n)
+static int64_t decode_big_endian(const char *p, size_t n)
 {
     uint64_t u = (unsigned char)p[0] & 0x80 ? UINT64_MAX : 0;
     for (size_t i = 0; i < n; i++)
@@ -64,16 +64,16 @@ struct counts {
     uint32_t isut, isstd, leap, time, type, letters;
 };
 
-static char read_head(struct reader *r, struct counts *c)
+static char read_header(struct reader *r, struct counts *c)
 {
-    const struct kap_str head = take(r, 44);
-    if (r->bad || memcmp(head.p, "TZif", 4) != 0) {
-        r->bad = true;
+    const struct kap_str head = take_bytes(r, 44);
+    if (r->has_failed || memcmp(head.p, "TZif", 4) != 0) {
+        r->has_failed = true;
         return 0;
     }
     uint32_t *const to[] = { &c->isut, &c->isstd, &c->leap, &c->time, &c->type, &c->letters };
     for (size_t i = 0; i < KAP_COUNT(to); i++)
-        *to[i] = (uint32_t)big_endian(head.p + 20 + i * 4, 4);
+        *to[i] = (uint32_t)decode_big_endian(head.p + 20 + i * 4, 4);
     return head.p[4];
 }
 
@@ -94,23 +94,23 @@ static struct abbreviation read_abbreviation(const struct counts *c, const char 
 
 static void read_body(struct reader *r, const struct counts *c, size_t time_size, struct kap_tz *tz)
 {
-    const struct kap_str body = take(r, body_bytes(c, time_size));
-    if (r->bad || c->type == 0) {
-        r->bad = true;
+    const struct kap_str body = take_bytes(r, body_bytes(c, time_size));
+    if (r->has_failed || c->type == 0) {
+        r->has_failed = true;
         return;
     }
     const char *times = body.p, *kinds = times + c->time * time_size, *types = kinds + c->time;
     tz->n = c->time;
     tz->at_s = KAP_ARRAY(int64_t, tz->n + 1);
     tz->ahead_s = KAP_ARRAY(int32_t, tz->n + 1);
-    tz->first_s = (int32_t)big_endian(types, 4);
+    tz->first_s = (int32_t)decode_big_endian(types, 4);
     tz->names = KAP_ARRAY(struct abbreviation, tz->n + 1);
     tz->names[0] = read_abbreviation(c, types, 0);
     for (size_t i = 0; i < tz->n; i++) {
         const unsigned char kind = (unsigned char)kinds[i];
-        r->bad |= kind >= c->type;
-        tz->at_s[i] = big_endian(times + i * time_size, time_size);
-        tz->ahead_s[i] = r->bad ? 0 : (int32_t)big_endian(types + kind * (size_t)6, 4);
+        r->has_failed |= kind >= c->type;
+        tz->at_s[i] = decode_big_endian(times + i * time_size, time_size);
+        tz->ahead_s[i] = r->has_failed ? 0 : (int32_t)decode_big_endian(types + kind * (size_t)6, 4);
         tz->names[i + 1] = read_abbreviation(c, types, kind);
     }
 }
@@ -122,84 +122,84 @@ static char peek(const struct reader *r)
     return r->in.n ? r->in.p[0] : '\0';
 }
 
-static bool skip(struct reader *r, char c)
+static bool skip_char(struct reader *r, char c)
 {
     if (peek(r) != c || !r->in.n)
         return false;
-    (void)take(r, 1);
+    (void)take_bytes(r, 1);
     return true;
 }
 
-static void read_letters(struct reader *r)
+static void skip_abbreviation(struct reader *r)
 {
-    if (skip(r, '<')) {
-        while (r->in.n && !skip(r, '>'))
-            (void)take(r, 1);
+    if (skip_char(r, '<')) {
+        while (r->in.n && !skip_char(r, '>'))
+            (void)take_bytes(r, 1);
         return;
     }
     const size_t before = r->in.n;
     while ((peek(r) | 0x20) >= 'a' && (peek(r) | 0x20) <= 'z')
-        (void)take(r, 1);
-    r->bad |= before == r->in.n;
+        (void)take_bytes(r, 1);
+    r->has_failed |= before == r->in.n;
 }
 
 static int read_number(struct reader *r)
 {
     int n = 0, digits = 0;
     for (; peek(r) >= '0' && peek(r) <= '9' && digits < 4; digits++)
-        n = n * 10 + take(r, 1).p[0] - '0';
-    r->bad |= digits == 0;
+        n = n * 10 + take_bytes(r, 1).p[0] - '0';
+    r->has_failed |= digits == 0;
     return n;
 }
 
 /* [+-]hh[:mm[:ss]] in seconds. */
 static int64_t read_hours(struct reader *r)
 {
-    const bool minus = skip(r, '-');
+    const bool minus = skip_char(r, '-');
     if (!minus)
-        (void)skip(r, '+');
+        (void)skip_char(r, '+');
     int64_t s = read_number(r) * INT64_C(3600);
-    if (skip(r, ':'))
+    if (skip_char(r, ':'))
         s += read_number(r) * INT64_C(60);
-    if (skip(r, ':'))
+    if (skip_char(r, ':'))
         s += read_number(r);
     return minus ? -s : s;
 }
 
-static struct change read_change(struct reader *r)
+static struct yearly_change read_change(struct reader *r)
 {
-    struct change c = { .kind = DAY, .at_s = 7200 };
-    if (skip(r, 'M')) {
+    struct yearly_change c = { .kind = DAY, .at_s = 7200 };
+    if (skip_char(r, 'M')) {
         c.kind = WEEKDAY;
         c.month = read_number(r);
-        r->bad |= !skip(r, '.');
+        r->has_failed |= !skip_char(r, '.');
         c.week = read_number(r);
-        r->bad |= !skip(r, '.');
+        r->has_failed |= !skip_char(r, '.');
         c.day = read_number(r);
-        r->bad |= c.month < 1 || c.month > 12 || c.week < 1 || c.week > 5 || c.day > 6;
+        r->has_failed |= c.month < 1 || c.month > 12 || c.week < 1 || c.week > 5 || c.day > 6;
     } else {
-        c.kind = skip(r, 'J') ? DAY_WITHOUT_LEAP : DAY;
+        c.kind = skip_char(r, 'J') ? DAY_WITHOUT_LEAP : DAY;
         c.day = read_number(r);
     }
-    if (skip(r, '/'))
+    if (skip_char(r, '/'))
         c.at_s = read_hours(r);
     return c;
 }
 
 static void read_rule(struct reader *r, struct kap_tz *tz)
 {
-    if (!skip(r, '\n') || peek(r) == '\n' || !r->in.n)
+    if (!skip_char(r, '\n') || peek(r) == '\n' || !r->in.n)
         return;
-    read_letters(r);
-    tz->usual_s = tz->summer_s = -read_hours(r);
+    skip_abbreviation(r);
+    tz->standard_s = tz->summer_s = -read_hours(r);
     tz->has_rule = true;
     if (peek(r) == '\n' || !r->in.n)
         return;
-    read_letters(r);
-    tz->summer_s = peek(r) == ',' ? tz->usual_s + 3600 : -read_hours(r);
-    r->bad |= !skip(r, ',');
+    skip_abbreviation(r);
+    tz->summer_s = peek(r) == ',' ? tz->standard_s + 3600 : -read_hours(r);
+    r->has_failed |= !skip_char(r, ',');
     tz->begin = read_change(r);
-    r->bad |= !skip(r, ',');
+    r->has_failed |= !skip_char(r, ',');
     tz->end = read_change(r);
 }
 
@@ -208,18 +208,18 @@ enum kap_status kap_tz_read(struct kap_str file, struct kap_tz **ret, struct kap
     struct reader r = { .in = file };
     struct counts c;
     struct kap_tz *tz = KAP_NEW(struct kap_tz);
-    const char version = read_head(&r, &c);
-    if (!r.bad && version >= '2') { /* once more with 64 bits, and the rule */
-        (void)take(&r, body_bytes(&c, 4));
-        (void)read_head(&r, &c);
-        if (!r.bad)
+    const char version = read_header(&r, &c);
+    if (!r.has_failed && version >= '2') { /* once more with 64 bits, and the rule */
+        (void)take_bytes(&r, body_bytes(&c, 4));
+        (void)read_header(&r, &c);
+        if (!r.has_failed)
             read_body(&r, &c, 8, tz);
-        if (!r.bad)
+        if (!r.has_failed)
             read_rule(&r, tz);
-    } else if (!r.bad) {
+    } else if (!r.has_failed) {
         read_body(&r, &c, 4, tz);
     }
-    if (r.bad) {
+    if (r.has_failed) {
         kap_tz_free(tz);
         return kap_fail(err, KAP_EINVAL, "the file of the time zone is damaged");
     }
@@ -236,7 +236,7 @@ enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_
         return KAP_OK;
     }
     const bool is_path = name.p[0] == '/' || memchr(name.p, '\0', name.n) || memmem(name.p, name.n, "..", 2);
-    KAP_AUTO_FREE char *path = kap_asprintf(FOLDER "%.*s", KAP_STR_ARG(name));
+    KAP_AUTO_FREE char *path = kap_asprintf(ZONEINFO_FOLDER "%.*s", KAP_STR_ARG(name));
     FILE *f = is_path ? NULL : fopen(path, "re");
     if (!f)
         return kap_fail(err, KAP_ENOTFOUND, "unknown time zone \"%.*s\"", KAP_STR_ARG(name));
@@ -272,36 +272,37 @@ void kap_tz_free(struct kap_tz *tz)
 
 /* --- looking --- */
 
-static int64_t day_s(int64_t year, int month, int day)
+static int64_t day_start_s(int64_t year, int month, int day)
 {
     return kap_civil_ns(&(struct kap_civil){ .year = year, .month = month, .day = day }) / KAP_S;
 }
 
 /* The instant of a change in a year, as seconds of the clocks on the wall before it. */
-static int64_t change_s(const struct change *c, int64_t year)
+static int64_t change_local_s(const struct yearly_change *c, int64_t year)
 {
     const bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
     if (c->kind == DAY)
-        return day_s(year, 1, 1) + c->day * (int64_t)DAY_S + c->at_s;
+        return day_start_s(year, 1, 1) + c->day * (int64_t)DAY_S + c->at_s;
     if (c->kind == DAY_WITHOUT_LEAP)
-        return day_s(year, 1, 1) + (c->day - 1 + (leap && c->day >= 60)) * (int64_t)DAY_S + c->at_s;
-    const int64_t first = day_s(year, c->month, 1);
+        return day_start_s(year, 1, 1) + (c->day - 1 + (leap && c->day >= 60)) * (int64_t)DAY_S + c->at_s;
+    const int64_t first = day_start_s(year, c->month, 1);
     const int weekday = (int)((first / DAY_S + 4) % 7); /* 1970 began on a Thursday */
     int64_t day = (c->day - weekday + 7) % 7 + (c->week - 1) * 7;
-    const int64_t next = c->month == 12 ? day_s(year + 1, 1, 1) : day_s(year, c->month + 1, 1);
+    const int64_t next = c->month == 12 ? day_start_s(year + 1, 1, 1) : day_start_s(year, c->month + 1, 1);
     while (first + day * DAY_S >= next)
         day -= 7;
     return first + day * DAY_S + c->at_s;
 }
 
-static int64_t by_rule(const struct kap_tz *tz, int64_t at_s)
+static int64_t offset_by_rule(const struct kap_tz *tz, int64_t at_s)
 {
     if (tz->begin.kind == NEVER)
-        return tz->usual_s;
-    const int64_t year = kap_civil((at_s + tz->usual_s) * KAP_S).year;
-    const int64_t begin = change_s(&tz->begin, year) - tz->usual_s, end = change_s(&tz->end, year) - tz->summer_s;
+        return tz->standard_s;
+    const int64_t year = kap_civil((at_s + tz->standard_s) * KAP_S).year;
+    const int64_t begin = change_local_s(&tz->begin, year) - tz->standard_s,
+                  end = change_local_s(&tz->end, year) - tz->summer_s;
     const bool summer = begin < end ? at_s >= begin && at_s < end : at_s >= begin || at_s < end;
-    return summer ? tz->summer_s : tz->usual_s;
+    return summer ? tz->summer_s : tz->standard_s;
 }
 
 int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
@@ -320,7 +321,7 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
             high = mid;
     }
     if (low == tz->n && tz->has_rule)
-        return by_rule(tz, at_s);
+        return offset_by_rule(tz, at_s);
     return low ? tz->ahead_s[low - 1] : tz->first_s;
 }
 

@@ -18,7 +18,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-static struct kap_str cut(struct kap_str *s, size_t n)
+static struct kap_str take_prefix(struct kap_str *s, size_t n)
 {
     const struct kap_str first = kap_strn(s->p, n);
     *s = kap_strn(s->p + n, s->n - n);
@@ -40,18 +40,19 @@ static struct kap_url split_url(struct kap_str text, size_t login_bytes, const c
     struct kap_str s = text.p ? text : KAP_STR("");
     const char *slashes = memmem(s.p, s.n, "://", 3);
     struct kap_url url = { .has_scheme = slashes != NULL };
-    url.scheme = cut(&s, slashes ? (size_t)(slashes - s.p) : 0);
-    (void)cut(&s, slashes ? 3 : 0);
-    url.address = cut(&s, login_bytes + length_before(kap_strn(s.p + login_bytes, s.n - login_bytes), address_ends));
+    url.scheme = take_prefix(&s, slashes ? (size_t)(slashes - s.p) : 0);
+    (void)take_prefix(&s, slashes ? 3 : 0);
+    url.address = take_prefix(&s, login_bytes +
+                                      length_before(kap_strn(s.p + login_bytes, s.n - login_bytes), address_ends));
     url.rest = s;
-    url.path = cut(&s, length_before(s, "?#"));
+    url.path = take_prefix(&s, length_before(s, "?#"));
 
     const char *at = memrchr(url.address.p, '@', url.address.n);
-    url.login = cut(&url.address, at ? (size_t)(at - url.address.p) + 1 : 0);
+    url.login = take_prefix(&url.address, at ? (size_t)(at - url.address.p) + 1 : 0);
     url.password = kap_strn(url.login.p, at ? url.login.n - 1 : 0);
-    url.user = cut(&url.password, length_before(url.password, ":"));
+    url.user = take_prefix(&url.password, length_before(url.password, ":"));
     url.has_password = url.password.n > 0;
-    (void)cut(&url.password, url.has_password);
+    (void)take_prefix(&url.password, url.has_password);
     return url;
 }
 
@@ -75,7 +76,7 @@ static bool is_within_password(const struct kap_url *url, struct kap_str before)
     if (has_colon && (!a.has_port || kap_address_read_port(url->address) < 1))
         return true;
     const bool is_path = before.p[0] == '/';
-    (void)cut(&before, length_before(before, "?"));
+    (void)take_prefix(&before, length_before(before, "?"));
     const bool is_parameter = memchr(before.p, '=', before.n);
     const bool is_host = memchr(url->address.p, '.', url->address.n) || kap_str_is(a.host, "localhost");
     return (has_colon || url->has_password || !is_path) && !is_parameter && !(is_host && is_path);
@@ -123,7 +124,7 @@ static enum kap_status check_characters(struct kap_str s, struct kap_error *err)
             return kap_fail(err, KAP_EINVAL, "the URL is not valid UTF-8");
         if (rune < ' ' || rune == 127)
             return kap_fail(err, KAP_EINVAL, "the URL contains a line break or another control character");
-        (void)cut(&s, n);
+        (void)take_prefix(&s, n);
     }
     return KAP_OK;
 }
@@ -151,10 +152,10 @@ static enum kap_status check_host(struct kap_str host, struct kap_error *err)
         return is_ipv6(host) ? KAP_OK : kap_fail(err, KAP_EINVAL, "the URL has an invalid IPv6 address");
     while (host.n) {
         uint32_t rune = 0;
-        const char c = *cut(&host, kap_utf8_decode(host.p, host.n, &rune)).p;
-        const char *odd = kap_text_look_alike(rune);
-        if (odd)
-            return kap_fail(err, KAP_EINVAL, "the host of the URL contains %s", odd);
+        const char c = *take_prefix(&host, kap_utf8_decode(host.p, host.n, &rune)).p;
+        const char *look_alike = kap_text_look_alike(rune);
+        if (look_alike)
+            return kap_fail(err, KAP_EINVAL, "the host of the URL contains %s", look_alike);
         if (c == ':')
             return kap_fail(err, KAP_EINVAL, BAD_PORT);
         if (rune < 0x80 && !is_letter(c) && !is_digit(c) && !strchr("-._", c))

@@ -1,7 +1,7 @@
 #include "base/uuid.h"
 #include <ctype.h>
 
-static void format(const unsigned char bytes[16], kap_uuid out)
+static void format_uuid(const unsigned char bytes[16], kap_uuid out)
 {
     static const char hex[] = "0123456789abcdef";
     char *p = out;
@@ -19,7 +19,7 @@ void kap_uuid_new(kap_uuid out)
 {
     unsigned char bytes[16];
     kap_random_system(bytes, sizeof bytes);
-    format(bytes, out);
+    format_uuid(bytes, out);
 }
 
 void kap_uuid_random(struct kap_random *r, kap_uuid out)
@@ -27,7 +27,7 @@ void kap_uuid_random(struct kap_random *r, kap_uuid out)
     const uint64_t words[2] = { kap_random_u64(r), kap_random_u64(r) };
     unsigned char bytes[16];
     memcpy(bytes, words, sizeof bytes);
-    format(bytes, out);
+    format_uuid(bytes, out);
 }
 
 bool kap_uuid_valid(struct kap_str s)

@@ -14,9 +14,9 @@
 
 /* --- plain scalars --- */
 
-static const char *const yes[] = { "y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON" };
-static const char *const no[] = { "n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF" };
-static const char *const null[] = { "", "~", "null", "Null", "NULL" };
+static const char *const true_words[] = { "y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON" };
+static const char *const false_words[] = { "n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF" };
+static const char *const null_words[] = { "", "~", "null", "Null", "NULL" };
 
 static bool is_one_of(struct kap_str s, const char *const *words, size_t n)
 {
@@ -26,7 +26,7 @@ static bool is_one_of(struct kap_str s, const char *const *words, size_t n)
     return false;
 }
 
-static int base_of(const char **digits)
+static int parse_base_prefix(const char **digits)
 {
     const char *p = *digits;
     if (p[0] != '0' || p[1] == '\0')
@@ -40,7 +40,7 @@ static bool read_integer(const char *s, json_int_t *ret)
 {
     const bool negative = *s == '-';
     const char *digits = s + (*s == '-' || *s == '+');
-    const int base = base_of(&digits);
+    const int base = parse_base_prefix(&digits);
     char *end;
     errno = 0;
     const unsigned long long n = strtoull(digits, &end, base);
@@ -71,11 +71,11 @@ static json_t *read_number(struct kap_str s)
 /* What a scalar without quotes means. */
 static json_t *read_plain(struct kap_str s)
 {
-    if (is_one_of(s, null, KAP_COUNT(null)))
+    if (is_one_of(s, null_words, KAP_COUNT(null_words)))
         return json_null();
-    if (is_one_of(s, yes, KAP_COUNT(yes)))
+    if (is_one_of(s, true_words, KAP_COUNT(true_words)))
         return json_true();
-    if (is_one_of(s, no, KAP_COUNT(no)))
+    if (is_one_of(s, false_words, KAP_COUNT(false_words)))
         return json_false();
     json_t *number = read_number(s);
     return number ? number : json_stringn(s.p, s.n);
@@ -95,30 +95,30 @@ struct reader {
     size_t values;  /* read so far, aliases as often as they stand there */
     size_t aliased; /* of these, by aliases */
     struct kap_map *anchors;
-    struct kap_map *lines; /* by struct place; NULL: only the first document is read, without its lines */
+    struct kap_map *lines; /* by struct line_key; NULL: only the first document is read, without its lines */
     struct kap_error *err;
 };
 
-struct place {
+struct line_key {
     uint64_t value, key; /* an address, and a hash or 0 */
 };
 
-static struct place make_place(const json_t *value, const char *key)
+static struct line_key make_line_key(const json_t *value, const char *key)
 {
-    return (struct place){ (uintptr_t)value, key ? kap_str_hash(kap_str(key)) : 0 };
+    return (struct line_key){ (uintptr_t)value, key ? kap_str_hash(kap_str(key)) : 0 };
 }
 
 static void note_line(const struct reader *r, const json_t *value, const char *key, size_t line)
 {
     if (!r->lines || json_is_null(value))
         return;
-    const struct place at = make_place(value, key);
+    const struct line_key at = make_line_key(value, key);
     (void)kap_map_put(r->lines, kap_strn((const char *)&at, sizeof at), (void *)(uintptr_t)line);
 }
 
 size_t kap_yaml_find_line(const struct kap_map *lines, const json_t *value, const char *key)
 {
-    const struct place at = make_place(value, key);
+    const struct line_key at = make_line_key(value, key);
     return (uintptr_t)kap_map_get(lines, kap_strn((const char *)&at, sizeof at));
 }
 
@@ -128,7 +128,7 @@ static enum kap_status fail_at(const struct reader *r, const yaml_mark_t *at, co
 }
 
 /* The one where the parser stands, which counts characters. */
-static void add_character(const struct reader *r, struct kap_buf *out)
+static void add_offending_character(const struct reader *r, struct kap_buf *out)
 {
     uint32_t rune = 0;
     size_t at = 0, n = 0;
@@ -151,7 +151,7 @@ static size_t lines_before(struct kap_str text, size_t at)
     return n;
 }
 
-static bool is_false_space(uint32_t rune)
+static bool is_typographic_space(uint32_t rune)
 {
     return rune == 0xa0 || (rune >= 0x2000 && rune <= 0x200d) || rune == 0x202f || rune == 0x3000;
 }
@@ -166,7 +166,7 @@ static enum kap_status check_colons(const struct reader *r, size_t last_line)
         const char c = r->text.p[i];
         uint32_t rune;
         if (in_key && c == ':' && kap_utf8_decode(r->text.p + i + 1, r->text.n - i - 1, &rune) > 1 &&
-            is_false_space(rune))
+            is_typographic_space(rune))
             return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu: behind the colon is U+%04X, %s", line, (unsigned)rune,
                             kap_text_look_alike(rune));
         in_key = c == '\n' || (in_key && c != ':' && c != '#');
@@ -181,14 +181,14 @@ static enum kap_status check_key_ends(const struct reader *r, const yaml_mark_t 
     uint32_t rune;
     for (size_t i = 0, n; i < key.n; i += KAP_MAX(n, 1)) {
         n = kap_utf8_decode(key.p + i, key.n - i, &rune);
-        if (n > 1 && (i == 0 || i + n == key.n) && is_false_space(rune))
+        if (n > 1 && (i == 0 || i + n == key.n) && is_typographic_space(rune))
             return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu: beside the key is U+%04X, %s", at->line + 1,
                             (unsigned)rune, kap_text_look_alike(rune));
     }
     return KAP_OK;
 }
 
-static enum kap_status next(struct reader *r, yaml_event_t *ev)
+static enum kap_status next_event(struct reader *r, yaml_event_t *ev)
 {
     if (yaml_parser_parse(&r->parser, ev))
         return KAP_OK;
@@ -200,7 +200,7 @@ static enum kap_status next(struct reader *r, yaml_event_t *ev)
     kap_buf_adds(&why, r->parser.problem ? r->parser.problem : "not YAML");
     const size_t plain = why.n, line = r->parser.problem_mark.line + 1;
     if (strstr(why.p, "cannot start any token"))
-        add_character(r, &why);
+        add_offending_character(r, &why);
     const size_t lines[] = { line, r->parser.context ? r->parser.context_mark.line + 1 : line, line - (line > 1) };
     for (size_t i = 0; i < KAP_COUNT(lines) && why.n == plain; i++)
         kap_text_explain_line(r->text, lines[i], &why);
@@ -217,7 +217,7 @@ static void free_anchor(struct anchor *a)
 }
 
 /* The last one of a name counts. */
-static void keep_anchor(struct reader *r, const yaml_char_t *name, json_t *tree, size_t values)
+static void register_anchor(struct reader *r, const yaml_char_t *name, json_t *tree, size_t values)
 {
     if (!name)
         return;
@@ -249,7 +249,7 @@ static bool is_plain(const yaml_event_t *ev)
 static enum kap_status read_scalar(struct reader *r, const yaml_event_t *ev, const char *key, json_t **ret)
 {
     const struct kap_str s = kap_strn((const char *)ev->data.scalar.value, ev->data.scalar.length);
-    const bool is_null = is_one_of(s, null, KAP_COUNT(null));
+    const bool is_null = is_one_of(s, null_words, KAP_COUNT(null_words));
     const bool is_text = r->lines ? !is_null : r->is_text && r->is_text(key) && (s.n == 0 || !is_null);
     *ret = is_plain(ev) && !is_text ? read_plain(s) : json_stringn(s.p, s.n);
     return *ret ? KAP_OK : fail_at(r, &ev->start_mark, "text is not valid UTF-8");
@@ -262,7 +262,7 @@ static enum kap_status read_sequence(struct reader *r, const char *key, int dept
     for (bool more = true; more;) {
         yaml_event_t ev;
         json_t *v = NULL;
-        KAP_TRY(next(r, &ev));
+        KAP_TRY(next_event(r, &ev));
         more = ev.type != YAML_SEQUENCE_END_EVENT;
         const enum kap_status st = more ? read_node(r, &ev, key, depth, &v) : KAP_OK;
         yaml_event_delete(&ev);
@@ -284,7 +284,7 @@ static bool merge_object(const struct reader *r, json_t *into, json_t *from)
 }
 
 /* What stands beside `<<` wins, and of a list the first. */
-static enum kap_status merge(const struct reader *r, const yaml_mark_t *at, json_t *into, json_t *from)
+static enum kap_status apply_merge_key(const struct reader *r, const yaml_mark_t *at, json_t *into, json_t *from)
 {
     if (merge_object(r, into, from))
         return KAP_OK;
@@ -295,7 +295,7 @@ static enum kap_status merge(const struct reader *r, const yaml_mark_t *at, json
 }
 
 /* As in programs, which neither YAML nor JSON has: it would become a part of the text behind it. */
-static enum kap_status check_remark(const struct reader *r, const yaml_event_t *ev)
+static enum kap_status reject_c_comment(const struct reader *r, const yaml_event_t *ev)
 {
     const char *s = (const char *)ev->data.scalar.value;
     if (!is_plain(ev) || (strncmp(s, "//", 2) != 0 && strncmp(s, "/*", 2) != 0))
@@ -317,16 +317,16 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
     if (strlen(key) != n)
         return fail_at(r, &name->start_mark, "a key cannot hold a null character"); /* as in JSON */
     if (name->start_mark.line != name->end_mark.line)
-        KAP_TRY(check_remark(r, name));
+        KAP_TRY(reject_c_comment(r, name));
     if (is_plain(name))
         KAP_TRY(check_key_ends(r, &name->start_mark, kap_strn(key, n)));
-    KAP_TRY(next(r, &ev));
+    KAP_TRY(next_event(r, &ev));
     const yaml_mark_t at = ev.start_mark;
     enum kap_status st = read_node(r, &ev, key, depth, &v);
     yaml_event_delete(&ev);
     KAP_TRY(st);
     if (is_plain(name) && strcmp(key, "<<") == 0) {
-        st = merge(r, &at, into, v);
+        st = apply_merge_key(r, &at, into, v);
         json_decref(v);
         return st;
     }
@@ -351,7 +351,7 @@ static enum kap_status read_mapping(struct reader *r, int depth, json_t *into, j
 {
     for (bool more = true; more;) {
         yaml_event_t ev;
-        KAP_TRY(next(r, &ev));
+        KAP_TRY(next_event(r, &ev));
         more = ev.type != YAML_MAPPING_END_EVENT;
         enum kap_status st = refuse_repeated_key(r, &ev, seen);
         if (more && st == KAP_OK)
@@ -392,7 +392,7 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
         json_decref(v);
         return st;
     }
-    keep_anchor(r, anchor, v, r->values - before);
+    register_anchor(r, anchor, v, r->values - before);
     note_line(r, v, NULL, ev->start_mark.line + 1);
     *ret = v;
     return KAP_OK;
@@ -402,14 +402,14 @@ static enum kap_status read_document(struct reader *r, json_t **ret)
 {
     for (;;) {
         yaml_event_t ev;
-        KAP_TRY(next(r, &ev));
+        KAP_TRY(next_event(r, &ev));
         enum kap_status st = KAP_OK;
         const bool begins = ev.type == YAML_STREAM_START_EVENT || ev.type == YAML_DOCUMENT_START_EVENT ||
                             ev.type == YAML_DOCUMENT_END_EVENT;
         if (ev.type == YAML_STREAM_END_EVENT)
             st = kap_fail(r->err, KAP_ENOTFOUND, "yaml: no document: the text is empty");
         else if (ev.type == YAML_SCALAR_EVENT)
-            st = check_remark(r, &ev);
+            st = reject_c_comment(r, &ev);
         if (ev.type == YAML_SCALAR_EVENT && st == KAP_OK && is_plain(&ev))
             st = check_colons(r, ev.end_mark.line + 1);
         if (!begins && st == KAP_OK)
@@ -430,14 +430,15 @@ static enum kap_status read_documents(struct reader *r, json_t *into)
 }
 
 /* Numbers and booleans that a JSON file has where a text belongs, "id": 7. */
-static json_t *as_texts(json_t *v, const char *key, kap_yaml_is_text_fn is_text)
+static json_t *convert_to_strings(json_t *v, const char *key, kap_yaml_is_text_fn is_text)
 {
     const char *name;
     json_t *member;
     void *next;
-    json_object_foreach_safe(v, next, name, member) json_object_set_new(v, name, as_texts(member, name, is_text));
+    json_object_foreach_safe(v, next, name, member)
+        json_object_set_new(v, name, convert_to_strings(member, name, is_text));
     for (size_t i = 0; i < json_array_size(v); i++)
-        json_array_set_new(v, i, as_texts(json_array_get(v, i), key, is_text));
+        json_array_set_new(v, i, convert_to_strings(json_array_get(v, i), key, is_text));
     if (!is_text(key) || !(json_is_number(v) || json_is_boolean(v)))
         return json_incref(v);
     KAP_AUTO_FREE char *text = json_dumps(v, JSON_ENCODE_ANY);
@@ -478,7 +479,7 @@ static enum kap_status read_json(struct kap_str text, kap_yaml_is_text_fn is_tex
     const enum kap_status st = kap_json_read(text, &tree, err);
     if (st != KAP_OK)
         return st == KAP_ELIMIT || is_misquoted(text) ? st : KAP_ENOTFOUND;
-    *ret = is_text ? as_texts(tree, "", is_text) : json_incref(tree);
+    *ret = is_text ? convert_to_strings(tree, "", is_text) : json_incref(tree);
     json_decref(tree);
     return KAP_OK;
 }
@@ -505,7 +506,7 @@ static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_tex
 }
 
 /* Lines that look empty but hold a tab, which YAML takes for a wrong indentation, are empty in `out`. False: there is none. */
-static bool empty_rows(struct kap_str text, struct kap_buf *out)
+static bool clear_blank_lines(struct kap_str text, struct kap_buf *out)
 {
     bool any = false;
     while (text.n) {
@@ -523,18 +524,18 @@ static bool empty_rows(struct kap_str text, struct kap_buf *out)
 static enum kap_status read_text(struct kap_str text, kap_yaml_is_text_fn is_text, struct kap_map *lines, json_t **ret,
                                  struct kap_error *err)
 {
-    const size_t mark = kap_utf8_mark(text);
-    text = kap_strn(text.p + mark, text.n - mark);
+    const size_t bom_bytes = kap_utf8_bom_length(text);
+    text = kap_strn(text.p + bom_bytes, text.n - bom_bytes);
     if (text.n > KAP_YAML_BYTES)
         return kap_fail(err, KAP_ELIMIT, "yaml: larger than %d bytes", KAP_YAML_BYTES);
     enum kap_status st = lines ? KAP_ENOTFOUND : read_json(text, is_text, ret, err);
     if (st != KAP_ENOTFOUND)
         return st;
-    KAP_AUTO_BUF struct kap_buf mended = { 0 };
-    struct kap_error again;
+    KAP_AUTO_BUF struct kap_buf repaired = { 0 };
+    struct kap_error retry_err;
     st = read_yaml(text, is_text, lines, ret, err);
-    if (st == KAP_EINVAL && empty_rows(text, &mended) &&
-        read_yaml(kap_buf_str(&mended), is_text, lines, ret, &again) == KAP_OK)
+    if (st == KAP_EINVAL && clear_blank_lines(text, &repaired) &&
+        read_yaml(kap_buf_str(&repaired), is_text, lines, ret, &retry_err) == KAP_OK)
         return KAP_OK;
     return st;
 }
@@ -575,9 +576,9 @@ static int write_piece(void *ctx, unsigned char *piece, size_t n)
     return 1;
 }
 
-static bool emit(yaml_emitter_t *e, yaml_event_t *ev, int made)
+static bool emit(yaml_emitter_t *e, yaml_event_t *ev, int is_initialized)
 {
-    return made && yaml_emitter_emit(e, ev);
+    return is_initialized && yaml_emitter_emit(e, ev);
 }
 
 /* Texts that would be read as something else are quoted, those of several lines are blocks. */
@@ -599,12 +600,12 @@ static bool emit_plain(yaml_emitter_t *e, const char *s)
 }
 
 /* Needs no quotes. */
-static bool is_word(const char *s)
+static bool is_plain_key(const char *s)
 {
     const struct kap_str t = kap_str(s);
     return *s && s[strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-")] == '\0' && *s != '-' &&
-           !is_one_of(t, yes, KAP_COUNT(yes)) && !is_one_of(t, no, KAP_COUNT(no)) &&
-           !is_one_of(t, null, KAP_COUNT(null));
+           !is_one_of(t, true_words, KAP_COUNT(true_words)) && !is_one_of(t, false_words, KAP_COUNT(false_words)) &&
+           !is_one_of(t, null_words, KAP_COUNT(null_words));
 }
 
 static bool emit_value(yaml_emitter_t *e, const json_t *v);
@@ -616,7 +617,7 @@ static bool emit_object(yaml_emitter_t *e, const json_t *v)
     json_t *member;
     bool ok = emit(e, &ev, yaml_mapping_start_event_initialize(&ev, NULL, NULL, 1, YAML_BLOCK_MAPPING_STYLE));
     json_object_foreach((json_t *)(uintptr_t)v, key, member)
-        ok = ok && (is_word(key) ? emit_plain(e, key) : emit_text(e, key, strlen(key))) && emit_value(e, member);
+        ok = ok && (is_plain_key(key) ? emit_plain(e, key) : emit_text(e, key, strlen(key))) && emit_value(e, member);
     return ok && emit(e, &ev, yaml_mapping_end_event_initialize(&ev));
 }
 

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 
-bool kap_flags_bool(const char *s, bool *ret)
+bool kap_flags_parse_bool(const char *s, bool *ret)
 {
     static const char *const yes[] = { "1", "t", "T", "true", "TRUE", "True" };
     static const char *const no[] = { "0", "f", "F", "false", "FALSE", "False" };
@@ -20,7 +20,7 @@ bool kap_flags_is_help(const char *arg)
     return strcmp(arg, "-h") == 0 || strcmp(arg, "-help") == 0 || strcmp(arg, "--help") == 0;
 }
 
-static const struct kap_flag *find(const struct kap_flag *flags, const char *name, size_t n)
+static const struct kap_flag *find_flag(const struct kap_flag *flags, const char *name, size_t n)
 {
     for (; flags->kind != KAP_FLAG_END; flags++) {
         if (strlen(flags->name) == n && memcmp(flags->name, name, n) == 0)
@@ -29,10 +29,10 @@ static const struct kap_flag *find(const struct kap_flag *flags, const char *nam
     return NULL;
 }
 
-static enum kap_status set(const struct kap_flag *f, const char *value, struct kap_error *err)
+static enum kap_status set_flag(const struct kap_flag *f, const char *value, struct kap_error *err)
 {
     if (f->kind == KAP_FLAG_BOOL) {
-        if (!kap_flags_bool(value, f->value))
+        if (!kap_flags_parse_bool(value, f->value))
             return kap_fail(err, KAP_EINVAL, "invalid boolean value \"%s\" for -%s", value, f->name);
     } else if (f->kind == KAP_FLAG_STRING) {
         *(const char **)f->value = value;
@@ -55,18 +55,18 @@ enum kap_status kap_flags_parse(const struct kap_flag *flags, char **args, size_
         }
         const char *name = args[i] + (args[i][1] == '-' ? 2 : 1);
         const size_t length = strcspn(name, "=");
-        const struct kap_flag *f = find(flags, name, length);
+        const struct kap_flag *f = find_flag(flags, name, length);
         if (f == NULL)
             return kap_fail(err, KAP_EINVAL, "flag provided but not defined: -%.*s", (int)length, name);
         i++;
         if (name[length] == '=')
-            KAP_TRY(set(f, name + length + 1, err));
+            KAP_TRY(set_flag(f, name + length + 1, err));
         else if (f->kind == KAP_FLAG_BOOL)
-            KAP_TRY(set(f, "true", err));
+            KAP_TRY(set_flag(f, "true", err));
         else if (i == n)
             return kap_fail(err, KAP_EINVAL, "flag needs an argument: -%s", f->name);
         else
-            KAP_TRY(set(f, args[i++], err));
+            KAP_TRY(set_flag(f, args[i++], err));
     }
     *ret = i;
     return KAP_OK;
@@ -77,15 +77,15 @@ enum kap_status kap_flags_take(const struct kap_flag *flags, char **args, size_t
     size_t kept = 0;
     for (size_t i = 0, used; i < *n; i += used) {
         KAP_TRY(kap_flags_parse(flags, args + i, *n - i, &used, err));
-        const bool ended = used > 0 && strcmp(args[i + used - 1], "--") == 0;
+        const bool has_double_dash = used > 0 && strcmp(args[i + used - 1], "--") == 0;
         if (used == 0)
             used = 1;
-        else if (!ended)
+        else if (!has_double_dash)
             continue;
-        const size_t from = ended ? i + used : i, to = ended ? *n : i + 1;
+        const size_t from = has_double_dash ? i + used : i, to = has_double_dash ? *n : i + 1;
         for (size_t k = from; k < to; k++)
             args[kept++] = args[k];
-        if (ended)
+        if (has_double_dash)
             break;
     }
     *n = kept;
@@ -99,11 +99,11 @@ enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struc
     for (size_t i = 0, words; i < *n; i += words) {
         const char *name = args[i][0] == '-' ? args[i] + (args[i][1] == '-' ? 2 : 1) : "";
         const size_t length = strcspn(name, "=");
-        const struct kap_flag *of_command = own ? find(own, name, length) : NULL;
-        const struct kap_flag *f = of_command ? of_command : find(shared, name, length);
-        const bool takes_next = f && f->kind != KAP_FLAG_BOOL && !name[length] && i + 1 < *n;
-        words = strcmp(args[i], "--") == 0 ? *n - i : takes_next ? 2 : 1;
-        if (f && !of_command) {
+        const struct kap_flag *own_flag = own ? find_flag(own, name, length) : NULL;
+        const struct kap_flag *f = own_flag ? own_flag : find_flag(shared, name, length);
+        const bool has_value_arg = f && f->kind != KAP_FLAG_BOOL && !name[length] && i + 1 < *n;
+        words = strcmp(args[i], "--") == 0 ? *n - i : has_value_arg ? 2 : 1;
+        if (f && !own_flag) {
             KAP_TRY(kap_flags_parse(shared, args + i, words, &words, err));
         } else {
             memmove(args + kept, args + i, words * sizeof *args);

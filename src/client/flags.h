@@ -39,6 +39,6 @@ enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struc
 /* Two lines for each flag, for help texts. */
 void kap_flags_print(const struct kap_flag *flags, struct kap_buf *out);
 /* "1", "t", "true", ..: as Go reads booleans. */
-bool kap_flags_bool(const char *s, bool *ret);
+bool kap_flags_parse_bool(const char *s, bool *ret);
 
 #endif

@@ -12,32 +12,32 @@
 
 static const char *sort_key; /* qsort has no context; the clients have one thread */
 
-static int by_text(const void *a, const void *b)
+static int compare_by_sort_key(const void *a, const void *b)
 {
     return strcmp(kap_json_get_cstr(*(const json_t *const *)a, sort_key),
                   kap_json_get_cstr(*(const json_t *const *)b, sort_key));
 }
 
 /* The elements in the order of a member; owned array. */
-static const json_t **sorted(const json_t *array, const char *key, size_t *ret_n)
+static const json_t **sort_objects(const json_t *array, const char *key, size_t *ret_n)
 {
     const size_t n = json_array_size(array);
     const json_t **v = KAP_ARRAY(const json_t *, n + 1);
     for (size_t i = 0; i < n; i++)
         v[i] = json_array_get(array, i);
     sort_key = key;
-    qsort(v, n, sizeof *v, by_text);
+    qsort(v, n, sizeof *v, compare_by_sort_key);
     *ret_n = n;
     return v;
 }
 
-static int by_string(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* The names of an object's members in order; owned array of borrowed names. */
-static const char **names(const json_t *object, size_t *ret_n)
+static const char **list_sorted_keys(const json_t *object, size_t *ret_n)
 {
     const size_t n = json_object_size(object);
     const char **v = KAP_ARRAY(const char *, n + 1);
@@ -45,7 +45,7 @@ static const char **names(const json_t *object, size_t *ret_n)
     const char *key;
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)object, key, value) v[i++] = key;
-    qsort(v, n, sizeof *v, by_string);
+    qsort(v, n, sizeof *v, compare_strings);
     *ret_n = n;
     return v;
 }
@@ -53,7 +53,7 @@ static const char **names(const json_t *object, size_t *ret_n)
 /* --- values --- */
 
 /* ["db"."rp" "db2"."rp2"] */
-static void dbrps(const json_t *list, struct kap_buf *out)
+static void add_dbrps(const json_t *list, struct kap_buf *out)
 {
     size_t i;
     json_t *v;
@@ -69,7 +69,7 @@ static void dbrps(const json_t *list, struct kap_buf *out)
 }
 
 /* 02 Jan 06 15:04 MST, in UTC or in the local zone. */
-static void date(const char *rfc3339, bool local, struct kap_buf *out)
+static void add_date(const char *rfc3339, bool local, struct kap_buf *out)
 {
     int64_t ns;
     if (kap_time_parse_rfc3339(kap_str(rfc3339), &ns, NULL) != KAP_OK) {
@@ -87,9 +87,9 @@ static void date(const char *rfc3339, bool local, struct kap_buf *out)
     kap_buf_adds(out, tm.tm_zone);
 }
 
-static void var_value(const json_t *var, struct kap_buf *out);
+static void add_var_value(const json_t *var, struct kap_buf *out);
 
-static void var_list(const json_t *list, struct kap_buf *out)
+static void add_var_list(const json_t *list, struct kap_buf *out)
 {
     size_t i;
     json_t *v;
@@ -100,16 +100,16 @@ static void var_list(const json_t *list, struct kap_buf *out)
         if (strcmp(kap_json_get_cstr(v, "type"), "star") == 0)
             kap_buf_addc(out, '*');
         else
-            var_value(v, out);
+            add_var_value(v, out);
     }
     kap_buf_addc(out, ']');
 }
 
-static void var_value(const json_t *var, struct kap_buf *out)
+static void add_var_value(const json_t *var, struct kap_buf *out)
 {
     const json_t *v = json_object_get(var, "value");
     if (json_is_array(v)) {
-        var_list(v, out);
+        add_var_list(v, out);
     } else if (json_is_string(v)) {
         kap_buf_adds(out, json_string_value(v));
     } else if (json_is_null(v) || v == NULL) {
@@ -123,13 +123,13 @@ static void var_value(const json_t *var, struct kap_buf *out)
     }
 }
 
-static void print_table(struct kap_text_table *t, struct kap_buf *out)
+static void print_and_free_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
-static void var_table(const json_t *vars, bool with_description, struct kap_buf *out)
+static void add_var_table(const json_t *vars, bool with_description, struct kap_buf *out)
 {
     const struct kap_text_column columns[] = {
         { "Name", 30, true, false },
@@ -139,16 +139,16 @@ static void var_table(const json_t *vars, bool with_description, struct kap_buf 
     };
     struct kap_text_table *t = kap_text_table_new(columns, with_description ? 4 : 3);
     size_t n;
-    const char **v = names(vars, &n);
+    const char **v = list_sorted_keys(vars, &n);
     for (size_t i = 0; i < n; i++) {
         const json_t *var = json_object_get(vars, v[i]);
         KAP_AUTO_BUF struct kap_buf value = { 0 };
-        var_value(var, &value);
-        kap_text_table_row(t, (const char *const[]){ v[i], kap_json_get_cstr(var, "type"), value.p ? value.p : "",
-                                                     kap_json_get_cstr(var, "description") });
+        add_var_value(var, &value);
+        kap_text_table_add_row(t, (const char *const[]){ v[i], kap_json_get_cstr(var, "type"), value.p ? value.p : "",
+                                                         kap_json_get_cstr(var, "description") });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 /* --- lists --- */
@@ -162,17 +162,17 @@ void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
                                                       { "Databases and Retention Policies", 0, false, false } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
-    const json_t **v = sorted(tasks, "id", &n);
+    const json_t **v = sort_objects(tasks, "id", &n);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf list = { 0 };
-        dbrps(json_object_get(v[i], "dbrps"), &list);
-        kap_text_table_row(
+        add_dbrps(json_object_get(v[i], "dbrps"), &list);
+        kap_text_table_add_row(
             t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
                                       kap_json_get_cstr(v[i], "status"),
                                       json_is_true(json_object_get(v[i], "executing")) ? "true" : "false", list.p });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_templates(const json_t *templates, struct kap_buf *out)
@@ -182,22 +182,22 @@ void kap_format_templates(const json_t *templates, struct kap_buf *out)
                                                       { "Vars", 40, true, false } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n, nvars;
-    const json_t **v = sorted(templates, "id", &n);
+    const json_t **v = sort_objects(templates, "id", &n);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf list = { 0 };
-        const char **vars = names(json_object_get(v[i], "vars"), &nvars);
+        const char **vars = list_sorted_keys(json_object_get(v[i], "vars"), &nvars);
         for (size_t k = 0; k < nvars; k++)
             kap_buf_addf(&list, "%s%s", k ? "," : "", vars[k]);
         kap_free(vars);
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
-                                                     list.p ? list.p : "" });
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
+                                                         list.p ? list.p : "" });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 /* "82 B", "1.2 kB", "10 MB" */
-static void size(int64_t bytes, struct kap_buf *out)
+static void add_size(int64_t bytes, struct kap_buf *out)
 {
     static const char *const units[] = { "B", "kB", "MB", "GB", "TB", "PB", "EB" };
     if (bytes < 10) {
@@ -223,12 +223,12 @@ void kap_format_recordings(const json_t *recordings, struct kap_buf *out)
         const json_t *v = json_array_get(recordings, i);
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        size(kap_json_get_int(v, "size"), &bytes);
-        date(kap_json_get_cstr(v, "date"), true, &when);
-        kap_text_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
-                                                kap_json_get_cstr(v, "status"), bytes.p, when.p });
+        add_size(kap_json_get_int(v, "size"), &bytes);
+        add_date(kap_json_get_cstr(v, "date"), true, &when);
+        kap_text_table_add_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
+                                                    kap_json_get_cstr(v, "status"), bytes.p, when.p });
     }
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_service_tests(const json_t *services, struct kap_buf *out)
@@ -248,12 +248,12 @@ void kap_format_replays(const json_t *replays, struct kap_buf *out)
     for (size_t i = 0; i < json_array_size(replays); i++) {
         const json_t *v = json_array_get(replays, i);
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        date(kap_json_get_cstr(v, "date"), true, &when);
-        kap_text_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "task"),
-                                                kap_json_get_cstr(v, "recording"), kap_json_get_cstr(v, "status"),
-                                                kap_json_get_cstr(v, "clock"), when.p });
+        add_date(kap_json_get_cstr(v, "date"), true, &when);
+        kap_text_table_add_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "task"),
+                                                    kap_json_get_cstr(v, "recording"), kap_json_get_cstr(v, "status"),
+                                                    kap_json_get_cstr(v, "clock"), when.p });
     }
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_topics(const json_t *topics, struct kap_buf *out)
@@ -268,10 +268,10 @@ void kap_format_topics(const json_t *topics, struct kap_buf *out)
     {
         KAP_AUTO_BUF struct kap_buf collected = { 0 };
         kap_buf_addf(&collected, "%lld", (long long)kap_json_get_int(v, "collected"));
-        kap_text_table_row(
+        kap_text_table_add_row(
             t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "level"), collected.p });
     }
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
@@ -283,32 +283,32 @@ void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "topic"), kap_json_get_cstr(v, "id"),
-                                                     kap_json_get_cstr(v, "kind") });
-    print_table(t, out);
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(v, "topic"), kap_json_get_cstr(v, "id"),
+                                                         kap_json_get_cstr(v, "kind") });
+    print_and_free_table(t, out);
 }
 
 /* --- one --- */
 
-static void line(struct kap_buf *out, const char *name, const char *value)
+static void add_line(struct kap_buf *out, const char *name, const char *value)
 {
     kap_buf_addf(out, "%s: %s\n", name, value);
 }
 
-static void date_line(struct kap_buf *out, const char *name, const char *rfc3339)
+static void add_date_line(struct kap_buf *out, const char *name, const char *rfc3339)
 {
     kap_buf_addf(out, "%s: ", name);
-    date(rfc3339, false, out);
+    add_date(rfc3339, false, out);
     kap_buf_addc(out, '\n');
 }
 
-static void seconds_text(double cpu_ns, struct kap_buf *out)
+static void add_seconds(double cpu_ns, struct kap_buf *out)
 {
     kap_buf_addf(out, "%.3f s", cpu_ns / 1e9);
 }
 
 /* Memory and processor time of the task and of its nodes. */
-static void cost_table(const json_t *cost, struct kap_buf *out)
+static void add_cost_table(const json_t *cost, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = {
         { "Node", 20, true, false },
@@ -324,25 +324,25 @@ static void cost_table(const json_t *cost, struct kap_buf *out)
             const json_t *v = all ? cost : node;
             KAP_AUTO_BUF struct kap_buf bytes = { 0 };
             KAP_AUTO_BUF struct kap_buf cpu = { 0 };
-            size(kap_json_get_int(v, "bytes"), &bytes);
-            seconds_text((double)kap_json_get_int(v, "cpu_ns"), &cpu);
-            kap_text_table_row(t, (const char *[]){ all ? "(all)" : name, bytes.p, cpu.p });
+            add_size(kap_json_get_int(v, "bytes"), &bytes);
+            add_seconds((double)kap_json_get_int(v, "cpu_ns"), &cpu);
+            kap_text_table_add_row(t, (const char *[]){ all ? "(all)" : name, bytes.p, cpu.p });
             if (all)
                 break;
         }
     }
     kap_buf_adds(out, "Cost:\n");
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
-struct spender {
+struct task_usage {
     const char *id, *node; /* and the node that took most of it */
     int64_t bytes, cpu_ns, node_ns;
 };
 
-static int by_cost(const void *a, const void *b)
+static int compare_usage(const void *a, const void *b)
 {
-    const struct spender *x = a, *y = b;
+    const struct task_usage *x = a, *y = b;
     if (x->cpu_ns != y->cpu_ns)
         return x->cpu_ns > y->cpu_ns ? -1 : 1;
     if (x->bytes != y->bytes)
@@ -350,7 +350,7 @@ static int by_cost(const void *a, const void *b)
     return strcmp(x->id, y->id);
 }
 
-static const json_t *cost_of(const json_t *tasks, const char *id)
+static const json_t *find_task_cost(const json_t *tasks, const char *id)
 {
     for (size_t i = 0; i < json_array_size(tasks); i++)
         if (strcmp(kap_json_get_cstr(json_array_get(tasks, i), "id"), id) == 0)
@@ -359,20 +359,22 @@ static const json_t *cost_of(const json_t *tasks, const char *id)
 }
 
 /* A task that was started anew meanwhile counts from there. */
-static int64_t spent(const json_t *before, const json_t *now)
+static int64_t get_cpu_delta_ns(const json_t *before, const json_t *now)
 {
     const int64_t then_ns = kap_json_get_int(before, "cpu_ns"), now_ns = kap_json_get_int(now, "cpu_ns");
     return now_ns >= then_ns ? now_ns - then_ns : now_ns;
 }
 
-static struct spender spender_of(const char *id, const json_t *before, const json_t *now)
+static struct task_usage compute_usage(const char *id, const json_t *before, const json_t *now)
 {
-    struct spender s = { .id = id, .node = "", .bytes = kap_json_get_int(now, "bytes"), .cpu_ns = spent(before, now) };
+    struct task_usage s = {
+        .id = id, .node = "", .bytes = kap_json_get_int(now, "bytes"), .cpu_ns = get_cpu_delta_ns(before, now)
+    };
     const char *name;
     json_t *node;
     json_object_foreach(json_object_get(now, "nodes"), name, node)
     {
-        const int64_t ns = spent(json_object_get(json_object_get(before, "nodes"), name), node);
+        const int64_t ns = get_cpu_delta_ns(json_object_get(json_object_get(before, "nodes"), name), node);
         if (ns > s.node_ns) {
             s.node = name;
             s.node_ns = ns;
@@ -388,67 +390,67 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
         { "Dearest node", 20, true, false }, { "of it %", 8, true, false },
     };
     const size_t n = json_array_size(now);
-    struct spender *v = KAP_ARRAY(struct spender, n + 1);
+    struct task_usage *v = KAP_ARRAY(struct task_usage, n + 1);
     size_t running = 0;
     for (size_t i = 0; i < n; i++) {
         const char *id = kap_json_get_cstr(json_array_get(now, i), "id");
-        const json_t *cost = cost_of(now, id);
+        const json_t *cost = find_task_cost(now, id);
         if (json_is_object(cost))
-            v[running++] = spender_of(id, cost_of(before, id), cost);
+            v[running++] = compute_usage(id, find_task_cost(before, id), cost);
     }
-    qsort(v, running, sizeof *v, by_cost);
+    qsort(v, running, sizeof *v, compare_usage);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < running; i++) {
         KAP_AUTO_BUF struct kap_buf cpu = { 0 };
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         KAP_AUTO_BUF struct kap_buf share = { 0 };
         kap_buf_addf(&cpu, "%.2f", (double)v[i].cpu_ns / seconds / 1e7);
-        size(v[i].bytes, &bytes);
+        add_size(v[i].bytes, &bytes);
         kap_buf_addf(&share, "%.0f", v[i].cpu_ns ? (double)v[i].node_ns / (double)v[i].cpu_ns * 100 : 0.0);
-        kap_text_table_row(t, (const char *[]){ v[i].id, cpu.p, bytes.p, v[i].node, share.p });
+        kap_text_table_add_row(t, (const char *[]){ v[i].id, cpu.p, bytes.p, v[i].node, share.p });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_task(const json_t *task, struct kap_buf *out)
 {
     const json_t *vars = json_object_get(task, "vars");
-    line(out, "ID", kap_json_get_cstr(task, "id"));
-    line(out, "Error", kap_json_get_cstr(task, "error"));
-    line(out, "Template", kap_json_get_cstr(task, "template-id"));
-    line(out, "Type", kap_json_get_cstr(task, "type"));
-    line(out, "Status", kap_json_get_cstr(task, "status"));
-    line(out, "Executing", json_is_true(json_object_get(task, "executing")) ? "true" : "false");
-    date_line(out, "Created", kap_json_get_cstr(task, "created"));
-    date_line(out, "Modified", kap_json_get_cstr(task, "modified"));
-    date_line(out, "LastEnabled", kap_json_get_cstr(task, "last-enabled"));
+    add_line(out, "ID", kap_json_get_cstr(task, "id"));
+    add_line(out, "Error", kap_json_get_cstr(task, "error"));
+    add_line(out, "Template", kap_json_get_cstr(task, "template-id"));
+    add_line(out, "Type", kap_json_get_cstr(task, "type"));
+    add_line(out, "Status", kap_json_get_cstr(task, "status"));
+    add_line(out, "Executing", json_is_true(json_object_get(task, "executing")) ? "true" : "false");
+    add_date_line(out, "Created", kap_json_get_cstr(task, "created"));
+    add_date_line(out, "Modified", kap_json_get_cstr(task, "modified"));
+    add_date_line(out, "LastEnabled", kap_json_get_cstr(task, "last-enabled"));
     kap_buf_adds(out, "Databases Retention Policies: ");
-    dbrps(json_object_get(task, "dbrps"), out);
+    add_dbrps(json_object_get(task, "dbrps"), out);
     kap_buf_addf(out, "\nTICKscript:\n%s\n", kap_json_get_cstr(task, "script"));
     if (json_object_size(vars) > 0) {
         kap_buf_adds(out, "Vars:\n");
-        var_table(vars, false, out);
+        add_var_table(vars, false, out);
     }
     kap_buf_addf(out, "DOT:\n%s\n", kap_json_get_cstr(task, "dot"));
     const json_t *cost = json_object_get(task, "cost");
     if (json_is_object(cost))
-        cost_table(cost, out);
+        add_cost_table(cost, out);
 }
 
 void kap_format_template(const json_t *tmpl, struct kap_buf *out)
 {
-    line(out, "ID", kap_json_get_cstr(tmpl, "id"));
-    line(out, "Error", kap_json_get_cstr(tmpl, "error"));
-    line(out, "Type", kap_json_get_cstr(tmpl, "type"));
-    date_line(out, "Created", kap_json_get_cstr(tmpl, "created"));
-    date_line(out, "Modified", kap_json_get_cstr(tmpl, "modified"));
+    add_line(out, "ID", kap_json_get_cstr(tmpl, "id"));
+    add_line(out, "Error", kap_json_get_cstr(tmpl, "error"));
+    add_line(out, "Type", kap_json_get_cstr(tmpl, "type"));
+    add_date_line(out, "Created", kap_json_get_cstr(tmpl, "created"));
+    add_date_line(out, "Modified", kap_json_get_cstr(tmpl, "modified"));
     kap_buf_addf(out, "TICKscript:\n%s\nVars:\n", kap_json_get_cstr(tmpl, "script"));
-    var_table(json_object_get(tmpl, "vars"), true, out);
+    add_var_table(json_object_get(tmpl, "vars"), true, out);
     kap_buf_addf(out, "DOT:\n%s\n", kap_json_get_cstr(tmpl, "dot"));
 }
 
-static int by_event_time(const void *a, const void *b)
+static int compare_event_times(const void *a, const void *b)
 {
     int64_t x = 0, y = 0;
     kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(json_object_get(*(const json_t *const *)a, "state"), "time")), &x,
@@ -458,7 +460,7 @@ static int by_event_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static void event_table(const json_t *events, struct kap_buf *out)
+static void add_event_table(const json_t *events, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Event", 6, false, false },
                                                       { "Level", 9, true, false },
@@ -466,30 +468,31 @@ static void event_table(const json_t *events, struct kap_buf *out)
                                                       { "Date", 23, true, false } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t n;
-    const json_t **v = sorted(events, "id", &n);
-    qsort(v, n, sizeof *v, by_event_time);
+    const json_t **v = sort_objects(events, "id", &n);
+    qsort(v, n, sizeof *v, compare_event_times);
     for (size_t i = 0; i < n; i++) {
         const json_t *state = json_object_get(v[i], "state");
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        date(kap_json_get_cstr(state, "time"), true, &when);
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(state, "level"),
-                                                     kap_json_get_cstr(state, "message"), when.p });
+        add_date(kap_json_get_cstr(state, "time"), true, &when);
+        kap_text_table_add_row(t,
+                               (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(state, "level"),
+                                                      kap_json_get_cstr(state, "message"), when.p });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_topic(const json_t *topic, const json_t *events, const json_t *handlers, struct kap_buf *out)
 {
     size_t i;
     json_t *v;
-    line(out, "ID", kap_json_get_cstr(topic, "id"));
-    line(out, "Level", kap_json_get_cstr(topic, "level"));
+    add_line(out, "ID", kap_json_get_cstr(topic, "id"));
+    add_line(out, "Level", kap_json_get_cstr(topic, "level"));
     kap_buf_addf(out, "Collected: %lld\nHandlers: [", (long long)kap_json_get_int(topic, "collected"));
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
         kap_buf_addf(out, "%s%s", i ? ", " : "", kap_json_get_cstr(v, "id"));
     kap_buf_adds(out, "]\nEvents:\n");
-    event_table(events, out);
+    add_event_table(events, out);
 }
 
 /* "by [alertname, site], wait 30s, interval 5m" */
@@ -534,18 +537,18 @@ static void add_handler_settings(const json_t *handler, struct kap_buf *out)
         for (size_t k = 0; k < json_array_size(v); k++)
             kap_buf_addf(&text, "%s%s", k ? ", " : "", kap_json_text(json_array_get(v, k)).p);
         if (v)
-            line(out, settings[i][1], kap_buf_str(&text).p);
+            add_line(out, settings[i][1], kap_buf_str(&text).p);
     }
 }
 
 void kap_format_topic_handler(const char *topic, const json_t *handler, struct kap_buf *out)
 {
     char *options = json_dumps(json_object_get(handler, "options"), JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
-    line(out, "ID", kap_json_get_cstr(handler, "id"));
-    line(out, "Topic", topic);
-    line(out, "Kind", kap_json_get_cstr(handler, "kind"));
-    line(out, "Match", kap_json_get_cstr(handler, "match"));
-    line(out, "Options", options ? options : "null");
+    add_line(out, "ID", kap_json_get_cstr(handler, "id"));
+    add_line(out, "Topic", topic);
+    add_line(out, "Kind", kap_json_get_cstr(handler, "kind"));
+    add_line(out, "Match", kap_json_get_cstr(handler, "match"));
+    add_line(out, "Options", options ? options : "null");
     add_handler_settings(handler, out);
     free(options);
 }
@@ -564,7 +567,7 @@ void kap_format_general_stats(const json_t *vars, struct kap_buf *out)
     kap_buf_addf(out, "%-30s%-30s\n", "Version:", kap_json_get_cstr(vars, "version"));
 }
 
-static int by_source(const void *a, const void *b)
+static int compare_ingress_tags(const void *a, const void *b)
 {
     static const char *const keys[] = { "database", "retention_policy", "measurement" };
     const json_t *x = json_object_get(*(const json_t *const *)a, "tags"),
@@ -593,18 +596,18 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
         if (strcmp(kap_json_get_cstr(value, "name"), "ingress") == 0)
             v[n++] = value;
     }
-    qsort(v, n, sizeof *v, by_source);
+    qsort(v, n, sizeof *v, compare_ingress_tags);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     for (size_t i = 0; i < n; i++) {
         const json_t *tags = json_object_get(v[i], "tags");
         KAP_AUTO_BUF struct kap_buf points = { 0 };
         kap_buf_addf(&points, "%lld", (long long)kap_json_get_int(json_object_get(v[i], "values"), "points_received"));
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
-                                                     kap_json_get_cstr(tags, "retention_policy"),
-                                                     kap_json_get_cstr(tags, "measurement"), points.p });
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
+                                                         kap_json_get_cstr(tags, "retention_policy"),
+                                                         kap_json_get_cstr(tags, "measurement"), points.p });
     }
     kap_free(v);
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 /* --- the cluster --- */

@@ -25,16 +25,16 @@ void kap_format_general_stats(const json_t *vars, struct kap_buf *out);
 void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out);
 /* format_cluster.c: the whole of what kapacitor-ctl prints, from the API's answers. */
 void kap_format_members(const json_t *cluster, struct kap_buf *out);
-void kap_format_added(const json_t *member, struct kap_buf *out);
-void kap_format_removed(const json_t *member, struct kap_buf *out); /* and whether it knows */
+void kap_format_added_member(const json_t *member, struct kap_buf *out);
+void kap_format_removed_member(const json_t *member, struct kap_buf *out); /* and whether it knows */
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out);
-void kap_format_topic_owners(const json_t *answer, struct kap_buf *out);
-void kap_format_task_placement(const json_t *answer, struct kap_buf *out);
-void kap_format_databases(const json_t *answer, struct kap_buf *out);
-void kap_format_equal_points(const json_t *answer, struct kap_buf *out);
+void kap_format_topic_owners(const json_t *response, struct kap_buf *out);
+void kap_format_task_placement(const json_t *response, struct kap_buf *out);
+void kap_format_databases(const json_t *response, struct kap_buf *out);
+void kap_format_equal_points(const json_t *response, struct kap_buf *out);
 /* format_queues.c */
-void kap_format_queues(const json_t *answer, struct kap_buf *out);
-void kap_format_queue_details(const json_t *answer, struct kap_buf *out);
-void kap_format_gossip_key(const json_t *answer, struct kap_buf *out);
+void kap_format_queues(const json_t *response, struct kap_buf *out);
+void kap_format_queue_details(const json_t *response, struct kap_buf *out);
+void kap_format_gossip_key(const json_t *response, struct kap_buf *out);
 
 #endif

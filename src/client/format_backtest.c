@@ -9,10 +9,10 @@
 #include <inttypes.h>
 
 #define KAP_DAY (24 * KAP_HOUR)
-#define RULES 2 /* at most: the rule, and the one that it is compared with */
+#define MAX_RULES 2 /* at most: the rule, and the one that it is compared with */
 
 /* 6,048,000 */
-static void add_large(struct kap_buf *b, int64_t n)
+static void add_with_commas(struct kap_buf *b, int64_t n)
 {
     char digits[32];
     const int len = snprintf(digits, sizeof digits, "%" PRId64, n);
@@ -40,7 +40,7 @@ static void add_range(struct kap_buf *b, int64_t from_ns, int64_t to_ns)
     kap_time_format(b, to_ns, KAP_STR("2006-01-02 15:04:05 UTC"));
 }
 
-static void add_head(struct kap_buf *out, const json_t *r)
+static void add_heading(struct kap_buf *out, const json_t *r)
 {
     int64_t from_ns = 0, to_ns = 0;
     (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(r, "from")), &from_ns, NULL);
@@ -50,7 +50,7 @@ static void add_head(struct kap_buf *out, const json_t *r)
         (void)kap_time_parse_rfc3339(kap_json_get_str(r, "data-from"), &data_ns, NULL);
     add_range(out, data_ns, to_ns);
     kap_buf_adds(out, ", ");
-    add_large(out, kap_json_get_int(r, "points"));
+    add_with_commas(out, kap_json_get_int(r, "points"));
     kap_buf_addf(out, " points of %s\n", kap_json_get_cstr(r, "source"));
     if (data_ns != from_ns) {
         kap_buf_adds(out, "There are data only for this part of ");
@@ -63,33 +63,33 @@ static void add_head(struct kap_buf *out, const json_t *r)
 
 /* --- the rules side by side --- */
 
-struct beside {
+struct comparison {
     struct kap_text_table *t;
-    const json_t *rules[RULES];
+    const json_t *rules[MAX_RULES];
     size_t n;
 };
 
-static void add_row(const struct beside *s, const char *name, const int64_t *values, const char *remark)
+static void add_row(const struct comparison *s, const char *name, const int64_t *values, const char *remark)
 {
-    char cells[RULES][32];
-    const char *row[RULES + 2] = { name };
+    char cells[MAX_RULES][32];
+    const char *row[MAX_RULES + 2] = { name };
     for (size_t i = 0; i < s->n; i++) {
         (void)snprintf(cells[i], sizeof cells[i], "%" PRId64, values[i]);
         row[i + 1] = cells[i];
     }
     row[s->n + 1] = remark;
-    kap_text_table_row(s->t, row);
+    kap_text_table_add_row(s->t, row);
 }
 
-static void add_count(const struct beside *s, const char *name, const char *key, const char *remark)
+static void add_count_row(const struct comparison *s, const char *name, const char *key, const char *remark)
 {
-    int64_t values[RULES] = { 0 };
+    int64_t values[MAX_RULES] = { 0 };
     for (size_t i = 0; i < s->n; i++)
         values[i] = kap_json_get_int(s->rules[i], key);
     add_row(s, name, values, remark);
 }
 
-static void add_handlers(const struct beside *s)
+static void add_handler_rows(const struct comparison *s)
 {
     for (size_t i = 0; i < s->n; i++) {
         const char *key;
@@ -99,7 +99,7 @@ static void add_handlers(const struct beside *s)
             const json_t *first = json_object_get(s->rules[0], "handlers");
             if (i > 0 && json_object_get(first, key))
                 continue;
-            int64_t values[RULES];
+            int64_t values[MAX_RULES];
             for (size_t k = 0; k < s->n; k++)
                 values[k] = kap_json_get_int(json_object_get(s->rules[k], "handlers"), key);
             KAP_AUTO_FREE char *name = kap_asprintf("  %s", key);
@@ -108,7 +108,7 @@ static void add_handlers(const struct beside *s)
     }
 }
 
-static char *difference(const struct beside *s)
+static char *describe_difference(const struct comparison *s)
 {
     const int64_t more = s->n < 2 ? 0
                                   : kap_json_get_int(s->rules[0], "notifications") -
@@ -117,29 +117,29 @@ static char *difference(const struct beside *s)
                 : kap_strdup("");
 }
 
-static void add_rules(struct kap_buf *out, const json_t *r)
+static void add_comparison_table(struct kap_buf *out, const json_t *r)
 {
-    struct beside s = { .n = json_array_size(json_object_get(r, "rules")) };
-    struct kap_text_column columns[RULES + 2] = { { .title = "" } };
-    s.n = KAP_MIN(s.n, (size_t)RULES);
+    struct comparison s = { .n = json_array_size(json_object_get(r, "rules")) };
+    struct kap_text_column columns[MAX_RULES + 2] = { { .title = "" } };
+    s.n = KAP_MIN(s.n, (size_t)MAX_RULES);
     for (size_t i = 0; i < s.n; i++) {
         s.rules[i] = json_array_get(json_object_get(r, "rules"), i);
         const char *name = kap_json_get_cstr(s.rules[i], "name");
         columns[i + 1] = (struct kap_text_column){ .title = name,
                                                    .width = KAP_MAX((int)strlen(name), 8),
-                                                   .right = true };
+                                                   .is_right_aligned = true };
     }
     columns[s.n + 1] = (struct kap_text_column){ .title = "" };
     s.t = kap_text_table_new(columns, s.n + 2);
-    KAP_AUTO_FREE char *remark = difference(&s);
-    add_count(&s, "notifications", "notifications", remark);
-    add_handlers(&s);
+    KAP_AUTO_FREE char *remark = describe_difference(&s);
+    add_count_row(&s, "notifications", "notifications", remark);
+    add_handler_rows(&s);
     if (json_object_size(json_object_get(s.rules[0], "handlers")) == 0)
-        add_count(&s, "events", "events", "");
-    add_count(&s, "alerts", "alerts", "");
+        add_count_row(&s, "events", "events", "");
+    add_count_row(&s, "alerts", "alerts", "");
     KAP_AUTO_FREE char *name = kap_asprintf("  %s or longer", kap_json_get_cstr(r, "long"));
     KAP_AUTO_FREE char *lost = kap_asprintf("  %lld lost", kap_json_get_int(r, "long-lost"));
-    add_count(&s, name, "long", s.n < 2 ? "" : kap_json_get_int(r, "long-lost") ? lost : "  none is lost");
+    add_count_row(&s, name, "long", s.n < 2 ? "" : kap_json_get_int(r, "long-lost") ? lost : "  none is lost");
     kap_text_table_print(s.t, out);
     kap_text_table_free(s.t);
 }
@@ -147,23 +147,23 @@ static void add_rules(struct kap_buf *out, const json_t *r)
 static void add_errors(struct kap_buf *out, const json_t *r)
 {
     size_t i;
-    json_t *rule, *left;
+    json_t *rule, *omission;
     json_array_foreach(json_object_get(r, "rules"), i, rule)
     {
         if (kap_json_get_int(rule, "errors") || *kap_json_get_cstr(rule, "error"))
             kap_buf_addf(out, "%s has %lld errors, the first one: %s\n", kap_json_get_cstr(rule, "name"),
                          kap_json_get_int(rule, "errors"), kap_json_get_cstr(rule, "error"));
     }
-    json_array_foreach(json_object_get(r, "left-out"), i, left)
+    json_array_foreach(json_object_get(r, "left-out"), i, omission)
     {
-        if (kap_json_get_int(left, "line"))
-            kap_buf_addf(out, "line %lld, ", kap_json_get_int(left, "line"));
-        kap_buf_addf(out, "%s: %s\n", kap_json_get_cstr(left, "node"), kap_json_get_cstr(left, "why"));
+        if (kap_json_get_int(omission, "line"))
+            kap_buf_addf(out, "line %lld, ", kap_json_get_int(omission, "line"));
+        kap_buf_addf(out, "%s: %s\n", kap_json_get_cstr(omission, "node"), kap_json_get_cstr(omission, "why"));
     }
 }
 
 /* Whether the backtest can be trusted. */
-static void add_found(struct kap_buf *out, const json_t *r)
+static void add_reproduced_count(struct kap_buf *out, const json_t *r)
 {
     const json_t *found = json_object_get(r, "found-again");
     if (found)
@@ -187,10 +187,10 @@ static void add_values(struct kap_buf *out, const json_t *r)
 {
     const struct kap_text_column columns[] = {
         { .title = kap_json_get_cstr(r, "var"), .width = 8 },
-        { .title = "notifications", .width = 13, .right = true },
-        { .title = "alerts", .width = 9, .right = true },
-        { .title = "lost", .width = 9, .right = true },
-        { .title = "of them long", .width = 13, .right = true },
+        { .title = "notifications", .width = 13, .is_right_aligned = true },
+        { .title = "alerts", .width = 9, .is_right_aligned = true },
+        { .title = "lost", .width = 9, .is_right_aligned = true },
+        { .title = "of them long", .width = 13, .is_right_aligned = true },
         { .title = "" },
     };
     size_t i;
@@ -202,14 +202,16 @@ static void add_values(struct kap_buf *out, const json_t *r)
     {
         static const char *const keys[] = { "notifications", "alerts", "lost", "long-lost" };
         const json_t *value = json_object_get(v, "value");
-        KAP_AUTO_FREE char *shown = json_is_string(value) ? kap_strdup(json_string_value(value))
-                                                          : kap_asprintf("%.12g", json_number_value(value));
+        KAP_AUTO_FREE char *value_text = json_is_string(value) ? kap_strdup(json_string_value(value))
+                                                               : kap_asprintf("%.12g", json_number_value(value));
         char cells[KAP_COUNT(keys)][32];
         for (size_t k = 0; k < KAP_COUNT(keys); k++)
             (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(v, keys[k]));
-        const char *row[] = { shown,    cells[0], cells[1],
-                              cells[2], cells[3], json_is_true(json_object_get(v, "present")) ? "  the script's" : "" };
-        kap_text_table_row(t, row);
+        const char *row[] = {
+            value_text, cells[0], cells[1],
+            cells[2],   cells[3], json_is_true(json_object_get(v, "present")) ? "  the script's" : ""
+        };
+        kap_text_table_add_row(t, row);
     }
     kap_buf_addc(out, '\n');
     kap_text_table_print(t, out);
@@ -240,7 +242,7 @@ static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
                               kap_json_get_cstr(a, "change"),
                               kap_json_get_cstr(a, "id"),
                               kap_json_get_cstr(a, "message") };
-        kap_text_table_row(t, row);
+        kap_text_table_add_row(t, row);
     }
     kap_buf_addc(out, '\n');
     kap_text_table_print(t, out);
@@ -249,12 +251,12 @@ static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
 
 void kap_format_backtest(const json_t *result, const char *show, struct kap_buf *out)
 {
-    add_head(out, result);
+    add_heading(out, result);
     kap_buf_addc(out, '\n');
-    add_rules(out, result);
+    add_comparison_table(out, result);
     add_change(out, result, "lost", "not come or not reach the same level");
     add_change(out, result, "new", "come in addition or reach a higher level");
-    add_found(out, result);
+    add_reproduced_count(out, result);
     add_errors(out, result);
     add_values(out, result);
     if (show)
@@ -265,9 +267,9 @@ void kap_format_backtests(json_t *results, struct kap_buf *out)
 {
     static const char *const keys[] = { "alerts", "long", "notifications" };
     const struct kap_text_column columns[] = { { .title = "rule" },
-                                               { .title = keys[0], .width = 8, .right = true },
-                                               { .title = keys[1], .width = 8, .right = true },
-                                               { .title = keys[2], .width = 14, .right = true },
+                                               { .title = keys[0], .width = 8, .is_right_aligned = true },
+                                               { .title = keys[1], .width = 8, .is_right_aligned = true },
+                                               { .title = keys[2], .width = 14, .is_right_aligned = true },
                                                { .title = "" } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     const json_t *result;
@@ -281,7 +283,7 @@ void kap_format_backtests(json_t *results, struct kap_buf *out)
         for (size_t k = 0; k < KAP_COUNT(keys); k++)
             (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(json_array_get(rules, 0), keys[k]));
         const char *row[] = { id, cells[0], cells[1], cells[2], json_array_size(rules) > 1 ? change : "" };
-        kap_text_table_row(t, row);
+        kap_text_table_add_row(t, row);
     }
     kap_text_table_print(t, out);
     kap_text_table_free(t);

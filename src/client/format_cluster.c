@@ -4,36 +4,36 @@
 #include "base/mem.h"
 #include "client/table.h"
 
-static json_t *list(const json_t *v, const char *key)
+static json_t *get_array(const json_t *v, const char *key)
 {
     return json_object_get(v, key);
 }
 
-static void line(struct kap_buf *out, const char *key, const char *value)
+static void add_line(struct kap_buf *out, const char *key, const char *value)
 {
     kap_buf_addf(out, "%s: %s\n", key, value);
 }
 
-static void print_table(struct kap_text_table *t, struct kap_buf *out)
+static void print_and_free_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
-static void observers(const json_t *cluster, struct kap_buf *out)
+static void add_observers(const json_t *cluster, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Observer", 40, false, false },
                                                       { "Gossip Address", 15, false, false },
                                                       { "Status", 0, false, false } };
     size_t i;
     json_t *o;
-    if (json_array_size(list(cluster, "observers")) == 0)
+    if (json_array_size(get_array(cluster, "observers")) == 0)
         return;
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(list(cluster, "observers"), i, o) kap_text_table_row(
+    json_array_foreach(get_array(cluster, "observers"), i, o) kap_text_table_add_row(
         t, (const char *const[]){ kap_json_get_cstr(o, "name"), kap_json_get_cstr(o, "gossip-address"),
                                   kap_json_get_cstr(o, "status") });
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
 void kap_format_members(const json_t *cluster, struct kap_buf *out)
@@ -43,21 +43,21 @@ void kap_format_members(const json_t *cluster, struct kap_buf *out)
         { "RPC Address", 15, false, false }, { "API Address", 15, false, false },
         { "Roles", 7, false, false },        { "Status", 0, false, false },
     };
-    line(out, "State", kap_json_get_cstr(cluster, "state"));
-    line(out, "Cluster ID", kap_json_get_cstr(cluster, "cluster-id"));
-    line(out, "Local Member ID", kap_json_get_cstr(cluster, "local-member-id"));
+    add_line(out, "State", kap_json_get_cstr(cluster, "state"));
+    add_line(out, "Cluster ID", kap_json_get_cstr(cluster, "cluster-id"));
+    add_line(out, "Local Member ID", kap_json_get_cstr(cluster, "local-member-id"));
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *m;
-    json_array_foreach(list(cluster, "members"), i, m) kap_text_table_row(
+    json_array_foreach(get_array(cluster, "members"), i, m) kap_text_table_add_row(
         t, (const char *const[]){ kap_json_get_cstr(m, "id"), kap_json_get_cstr(m, "gossip-address"),
                                   kap_json_get_cstr(m, "rpc-address"), kap_json_get_cstr(m, "api-address"),
                                   kap_json_get_cstr(m, "roles"), kap_json_get_cstr(m, "status") });
-    print_table(t, out);
-    observers(cluster, out);
+    print_and_free_table(t, out);
+    add_observers(cluster, out);
 }
 
-void kap_format_added(const json_t *member, struct kap_buf *out)
+void kap_format_added_member(const json_t *member, struct kap_buf *out)
 {
     if (kap_json_get_cstr(member, "fingerprint")[0])
         kap_buf_addf(out, "added %s, the fingerprint of its key is %s\n", kap_json_get_cstr(member, "rpc-address"),
@@ -66,7 +66,7 @@ void kap_format_added(const json_t *member, struct kap_buf *out)
         kap_buf_addf(out, "added %s\n", kap_json_get_cstr(member, "rpc-address"));
 }
 
-void kap_format_removed(const json_t *member, struct kap_buf *out)
+void kap_format_removed_member(const json_t *member, struct kap_buf *out)
 {
     kap_buf_addf(out, "removed %s (%s): ", kap_json_get_cstr(member, "rpc-address"), kap_json_get_cstr(member, "id"));
     if (json_is_true(json_object_get(member, "heard")))
@@ -79,14 +79,14 @@ void kap_format_removed(const json_t *member, struct kap_buf *out)
 /* With the names under which the manual lists them. Servers of release 0.3.0 send none. */
 static void print_problems(const json_t *status, const char *key, const char *label, struct kap_buf *out)
 {
-    const json_t *texts = list(status, key), *named = list(status, "problem-list");
+    const json_t *texts = get_array(status, key), *named = get_array(status, "problem-list");
     for (size_t i = 0, k = 0; i < json_array_size(texts); i++, k++) {
         const json_t *text = json_array_get(texts, i);
         while (k < json_array_size(named) && !json_equal(text, json_object_get(json_array_get(named, k), "text")))
             k++;
         const char *name = kap_json_get_cstr(json_array_get(named, k), "name");
         KAP_AUTO_FREE char *with_name = kap_asprintf("%s [%s]", kap_json_text(text).p, name);
-        line(out, label, name[0] ? with_name : kap_json_text(text).p);
+        add_line(out, label, name[0] ? with_name : kap_json_text(text).p);
     }
 }
 
@@ -96,10 +96,10 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
         { "Member ID", 40, false, false }, { "RPC Address", 15, false, false },        { "Status", 9, false, false },
         { "RPC", 6, false, false },        { "Definitions behind", 20, false, false }, { "Version", 0, false, false },
     };
-    line(out, "Health", kap_json_get_cstr(status, "health"));
-    line(out, "State", kap_json_get_cstr(status, "state"));
-    line(out, "Cluster ID", kap_json_get_cstr(status, "cluster-id"));
-    line(out, "Local Member ID", kap_json_get_cstr(status, "local-member-id"));
+    add_line(out, "Health", kap_json_get_cstr(status, "health"));
+    add_line(out, "State", kap_json_get_cstr(status, "state"));
+    add_line(out, "Cluster ID", kap_json_get_cstr(status, "cluster-id"));
+    add_line(out, "Local Member ID", kap_json_get_cstr(status, "local-member-id"));
     kap_buf_addf(out, "Security: RPC %s, gossip %s\n", kap_json_get_cstr(status, "rpc-security"),
                  kap_json_get_cstr(status, "gossip-security"));
     kap_buf_addf(out, "Events pending: %lld\n",
@@ -107,64 +107,66 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
-    json_array_foreach(list(status, "certificates"), i, v) kap_buf_addf(
+    json_array_foreach(get_array(status, "certificates"), i, v) kap_buf_addf(
         out, "Certificate: %s expires at %s\n", kap_json_get_cstr(v, "key"), kap_json_get_cstr(v, "expires"));
-    json_array_foreach(list(status, "members"), i, v)
+    json_array_foreach(get_array(status, "members"), i, v)
     {
         KAP_AUTO_FREE char *behind = kap_asprintf(
             "%lld", (long long)json_integer_value(json_object_get(v, "definitions-behind")));
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "rpc-address"),
-                                                     kap_json_get_cstr(v, "status"),
-                                                     json_is_true(json_object_get(v, "linked")) ? "up" : "down", behind,
-                                                     kap_json_get_cstr(v, "version") });
+        kap_text_table_add_row(t,
+                               (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "rpc-address"),
+                                                      kap_json_get_cstr(v, "status"),
+                                                      json_is_true(json_object_get(v, "linked")) ? "up" : "down",
+                                                      behind, kap_json_get_cstr(v, "version") });
     }
-    print_table(t, out);
+    print_and_free_table(t, out);
     print_problems(status, "problems", "Problem", out);
     print_problems(status, "warnings", "Warning", out);
 }
 
 /* One row for each thing: its name, and the API addresses of its members in their order. */
-static void members_of(const json_t *things, const char *title, const char *key, const char *list_key,
-                       const char *list_title, struct kap_buf *out)
+static void add_assignment_table(const json_t *items, const char *title, const char *key, const char *list_key,
+                                 const char *list_title, struct kap_buf *out)
 {
     const struct kap_text_column columns[] = { { title, 30, false, false }, { list_title, 0, false, false } };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i, k;
-    json_t *thing, *m;
-    json_array_foreach((json_t *)(uintptr_t)things, i, thing)
+    json_t *item, *m;
+    json_array_foreach((json_t *)(uintptr_t)items, i, item)
     {
         KAP_AUTO_BUF struct kap_buf names = { 0 };
-        json_array_foreach(list(thing, list_key), k, m) kap_buf_addf(
+        json_array_foreach(get_array(item, list_key), k, m) kap_buf_addf(
             &names, "%s%s", k ? " " : "",
             kap_json_get_cstr(m, "api-address")[0] ? kap_json_get_cstr(m, "api-address") : kap_json_get_cstr(m, "id"));
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(thing, key), names.p ? names.p : "" });
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(item, key), names.p ? names.p : "" });
     }
-    print_table(t, out);
+    print_and_free_table(t, out);
 }
 
-void kap_format_topic_owners(const json_t *answer, struct kap_buf *out)
+void kap_format_topic_owners(const json_t *response, struct kap_buf *out)
 {
-    members_of(list(answer, "topics"), "Topic", "topic", "owners", "Owners", out);
+    add_assignment_table(get_array(response, "topics"), "Topic", "topic", "owners", "Owners", out);
 }
 
-void kap_format_task_placement(const json_t *answer, struct kap_buf *out)
+void kap_format_task_placement(const json_t *response, struct kap_buf *out)
 {
-    members_of(list(answer, "tasks"), "Task", "task", "members", "Members", out);
+    add_assignment_table(get_array(response, "tasks"), "Task", "task", "members", "Members", out);
 }
 
-void kap_format_databases(const json_t *answer, struct kap_buf *out)
+void kap_format_databases(const json_t *response, struct kap_buf *out)
 {
     size_t i;
     json_t *database;
-    json_array_foreach(list(answer, "databases"), i, database) if (!json_is_false(json_object_get(database, "forward")))
+    json_array_foreach(get_array(response, "databases"), i,
+                       database) if (!json_is_false(json_object_get(database, "forward")))
         kap_buf_addf(out, "%s\n", kap_json_get_cstr(database, "name"));
 }
 
-void kap_format_equal_points(const json_t *answer, struct kap_buf *out)
+void kap_format_equal_points(const json_t *response, struct kap_buf *out)
 {
     size_t i;
     json_t *database;
-    json_array_foreach(list(answer, "databases"), i, database)
+    json_array_foreach(get_array(response, "databases"), i, database)
     {
         const char *rule = kap_json_get_cstr(database, "equal-points");
         if (*rule && strcmp(rule, "auto") != 0)
@@ -172,16 +174,16 @@ void kap_format_equal_points(const json_t *answer, struct kap_buf *out)
     }
 }
 
-void kap_format_gossip_key(const json_t *answer, struct kap_buf *out)
+void kap_format_gossip_key(const json_t *response, struct kap_buf *out)
 {
     size_t i;
     json_t *key;
-    line(out, "Gossip security", kap_json_get_cstr(answer, "gossip-security"));
-    line(out, "Rotation", kap_json_get_cstr(answer, "stage"));
-    json_array_foreach(list(answer, "keys"), i, key)
+    add_line(out, "Gossip security", kap_json_get_cstr(response, "gossip-security"));
+    add_line(out, "Rotation", kap_json_get_cstr(response, "stage"));
+    json_array_foreach(get_array(response, "keys"), i, key)
         kap_buf_addf(out, "Key: %s%s\n", json_string_value(key), i ? " (only opens)" : "");
-    const char *first = json_string_value(json_array_get(list(answer, "keys"), 0));
+    const char *first = json_string_value(json_array_get(get_array(response, "keys"), 0));
     kap_buf_addf(out, "A serf agent meets this cluster with: serf agent -tag cluster=%s%s%s -join %s\n",
-                 kap_json_get_cstr(answer, "cluster-id"), first ? " -encrypt " : "", first ? first : "",
-                 kap_json_get_cstr(answer, "gossip-address"));
+                 kap_json_get_cstr(response, "cluster-id"), first ? " -encrypt " : "", first ? first : "",
+                 kap_json_get_cstr(response, "gossip-address"));
 }

@@ -28,7 +28,7 @@ static void add_age(struct kap_buf *out, const char *time)
     kap_duration_format_go(out, age_ns / KAP_S * KAP_S);
 }
 
-void kap_format_queues(const json_t *answer, struct kap_buf *out)
+void kap_format_queues(const json_t *response, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = {
         { "InfluxDB", 10, false, false }, { "Database", 10, false, false }, { "Policy", 10, false, false },
@@ -38,7 +38,7 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *q;
-    json_array_foreach(json_object_get(answer, "queues"), i, q)
+    json_array_foreach(json_object_get(response, "queues"), i, q)
     {
         KAP_AUTO_BUF struct kap_buf points = { 0 };
         KAP_AUTO_BUF struct kap_buf disk = { 0 };
@@ -46,16 +46,17 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
         kap_buf_addf(&points, "%lld", kap_json_get_int(q, "points"));
         add_bytes(&disk, (double)kap_json_get_int(q, "disk-bytes"));
         add_age(&age, kap_json_get_cstr(q, "oldest"));
-        kap_text_table_row(t, (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
-                                                     kap_json_get_cstr(q, "retention-policy"),
-                                                     kap_json_get_cstr(q, "member"), kap_json_get_cstr(q, "state"),
-                                                     points.p, disk.p, age.p, kap_json_get_cstr(q, "error") });
+        kap_text_table_add_row(t,
+                               (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
+                                                      kap_json_get_cstr(q, "retention-policy"),
+                                                      kap_json_get_cstr(q, "member"), kap_json_get_cstr(q, "state"),
+                                                      points.p, disk.p, age.p, kap_json_get_cstr(q, "error") });
     }
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
-void kap_format_queue_details(const json_t *answer, struct kap_buf *out)
+void kap_format_queue_details(const json_t *response, struct kap_buf *out)
 {
     static const struct {
         const char *title, *key;
@@ -66,7 +67,7 @@ void kap_format_queue_details(const json_t *answer, struct kap_buf *out)
     };
     size_t i;
     json_t *q;
-    json_array_foreach(json_object_get(answer, "queues"), i, q)
+    json_array_foreach(json_object_get(response, "queues"), i, q)
     {
         kap_buf_addf(out, "%s%s, database %s, policy %s, at %s\n", i ? "\n" : "", kap_json_get_cstr(q, "cluster"),
                      kap_json_get_cstr(q, "database"), kap_json_get_cstr(q, "retention-policy"),

@@ -9,24 +9,24 @@
 #include <curl/curl.h>
 #include <strings.h>
 
-#define MAX_ANSWER_BYTES ((size_t)256 << 20)
+#define MAX_RESPONSE_BYTES ((size_t)256 << 20)
 
 struct kap_client {
     CURL *curl;
     char *base, *query; /* without and with the '?' */
-    char *shown;        /* for messages: the base without the login */
+    char *public_url;   /* for messages: the base without the login */
     long timeout_ms;    /* 0: none */
 };
 
 /* Without what every path begins with: people copy it from the API's pages. */
-static char *base_of(struct kap_str url)
+static char *make_base_url(struct kap_str url)
 {
-    const size_t more = strlen(KAP_HTTP_BASE);
+    const size_t prefix_len = strlen(KAP_HTTP_BASE);
     for (int i = 0; i < 2; i++) {
         while (url.n && url.p[url.n - 1] == '/')
             url.n--;
-        if (url.n > more && memcmp(url.p + url.n - more, KAP_HTTP_BASE, more) == 0)
-            url.n -= more;
+        if (url.n > prefix_len && memcmp(url.p + url.n - prefix_len, KAP_HTTP_BASE, prefix_len) == 0)
+            url.n -= prefix_len;
     }
     return kap_strndup(url.p, url.n);
 }
@@ -44,19 +44,19 @@ static void encode_login(const char *text, struct kap_buf *out)
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
     url += strspn(url, " \t\r\n"); /* of a secret's file, say */
-    KAP_AUTO_BUF struct kap_buf shown = { 0 }, encoded = { 0 };
-    kap_url_add_public(&shown, kap_str(url));
+    KAP_AUTO_BUF struct kap_buf public_url = { 0 }, encoded = { 0 };
+    kap_url_add_public(&public_url, kap_str(url));
     if (!kap_url_is_http(kap_str(url)))
         return kap_fail(err, KAP_EINVAL, "invalid URL \"%.*s\": it must be http://host:port or https://host:port",
-                        KAP_STR_ARG(kap_buf_str(&shown)));
+                        KAP_STR_ARG(kap_buf_str(&public_url)));
     encode_login(url, &encoded);
     url = encoded.p;
     struct kap_client *c = KAP_NEW(struct kap_client);
-    c->shown = base_of(kap_str_trim(kap_buf_str(&shown)));
+    c->public_url = make_base_url(kap_str_trim(kap_buf_str(&public_url)));
     const size_t n = strcspn(url, "?");
     const struct kap_str query = kap_str_trim(kap_str(url + n));
     c->query = kap_strndup(query.p, query.n);
-    c->base = base_of(kap_str_trim(kap_strn(url, n)));
+    c->base = make_base_url(kap_str_trim(kap_strn(url, n)));
     c->curl = curl_easy_init();
     if (c->curl == NULL) {
         kap_client_free(c);
@@ -90,7 +90,7 @@ void kap_client_free(struct kap_client *c)
     if (c->curl)
         curl_easy_cleanup(c->curl);
     kap_free(c->base);
-    kap_free(c->shown);
+    kap_free(c->public_url);
     kap_free(c->query);
     kap_free(c);
 }
@@ -100,7 +100,7 @@ void kap_client_escape(struct kap_buf *out, const char *s)
     kap_url_escape_part(out, kap_str(s));
 }
 
-static size_t receive(char *p, size_t size, size_t n, void *ctx)
+static size_t receive_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *b = ctx;
     kap_buf_addn(b, p, size * n);
@@ -108,10 +108,10 @@ static size_t receive(char *p, size_t size, size_t n, void *ctx)
 }
 
 /* What the server says: {"error": ".."}, or its text. */
-static enum kap_status server_says(long status, const struct kap_buf *answer, struct kap_error *err)
+static enum kap_status report_error_response(long status, const struct kap_buf *response, struct kap_error *err)
 {
     const enum kap_status st = status == 404 ? KAP_ENOTFOUND : status == 400 ? KAP_EINVAL : KAP_EIO;
-    json_t *json = json_loadb(answer->n ? answer->p : "", answer->n, 0, NULL);
+    json_t *json = json_loadb(response->n ? response->p : "", response->n, 0, NULL);
     const char *text = json_string_value(json_object_get(json, "error"));
     if (text && status == 401 && strstr(text, "unable to parse authentication credentials"))
         kap_fail(err, st,
@@ -120,39 +120,39 @@ static enum kap_status server_says(long status, const struct kap_buf *answer, st
                  text);
     else if (text)
         kap_fail(err, st, "%s", text);
-    else if (answer->n > 0)
-        kap_fail(err, st, "%.*s", KAP_STR_ARG(kap_http_words(kap_buf_str(answer))));
+    else if (response->n > 0)
+        kap_fail(err, st, "%.*s", KAP_STR_ARG(kap_http_error_text(kap_buf_str(response))));
     else
         kap_fail(err, st, "the server answered with status %ld", status);
     json_decref(json);
     return st;
 }
 
-static void whole_url(const struct kap_client *c, const char *path, struct kap_buf *url)
+static void build_url(const struct kap_client *c, const char *path, struct kap_buf *url)
 {
     kap_buf_addf(url, "%s%s%s", c->base, strncmp(path, "/kapacitor/", 11) == 0 ? "" : KAP_HTTP_BASE, path);
     if (c->query[0] && c->query[1])
         kap_buf_addf(url, "%c%s", strchr(path, '?') ? '&' : '?', c->query + 1);
 }
 
-struct following {
+struct response_stream {
     struct kap_client *client;
     bool (*fn)(void *ctx, struct kap_str piece);
     void *ctx;
-    struct kap_buf problem; /* the answer, when it is an error */
-    bool ended;
+    struct kap_buf error_body; /* the answer, when it is an error */
+    bool is_stopped;
 };
 
 static size_t receive_piece(char *p, size_t size, size_t n, void *ctx)
 {
-    struct following *f = ctx;
+    struct response_stream *f = ctx;
     long status = 0;
     curl_easy_getinfo(f->client->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status < 200 || status > 299)
-        kap_buf_addn(&f->problem, p, size * n);
+        kap_buf_addn(&f->error_body, p, size * n);
     else
-        f->ended = !f->fn(f->ctx, kap_strn(p, size * n));
-    return f->ended ? 0 : size * n;
+        f->is_stopped = !f->fn(f->ctx, kap_strn(p, size * n));
+    return f->is_stopped ? 0 : size * n;
 }
 
 static void set_method(const struct kap_client *c, const struct kap_str *body, const struct curl_slist *headers)
@@ -167,13 +167,14 @@ static void set_method(const struct kap_client *c, const struct kap_str *body, c
 }
 
 /* `body` NULL: GET. */
-static enum kap_status follow(struct kap_client *c, const char *path, const struct kap_str *body, int64_t for_ns,
-                              bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err)
+static enum kap_status stream_response(struct kap_client *c, const char *path, const struct kap_str *body,
+                                       int64_t for_ns, bool (*fn)(void *ctx, struct kap_str piece), void *ctx,
+                                       struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
-    struct following f = { .client = c, .fn = fn, .ctx = ctx, .problem = { .max = 65536 } };
-    char problem[CURL_ERROR_SIZE] = "";
-    whole_url(c, path, &url);
+    struct response_stream f = { .client = c, .fn = fn, .ctx = ctx, .error_body = { .max = 65536 } };
+    char curl_error[CURL_ERROR_SIZE] = "";
+    build_url(c, path, &url);
     kap_http_url(c->curl, kap_buf_str(&url));
     struct curl_slist *headers = body ? curl_slist_append(NULL, "Content-Type: application/json") : NULL;
     set_method(c, body, headers);
@@ -181,7 +182,7 @@ static enum kap_status follow(struct kap_client *c, const char *path, const stru
     curl_easy_setopt(c->curl, CURLOPT_USERAGENT, "KapacitorClient");
     curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, receive_piece);
     curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &f);
-    curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, problem);
+    curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, curl_error);
     curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, (long)(for_ns / 1000000));
     CURLcode code = curl_easy_perform(c->curl);
     curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, 0L);
@@ -192,19 +193,19 @@ static enum kap_status follow(struct kap_client *c, const char *path, const stru
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     enum kap_status st = KAP_OK;
-    if (code != CURLE_OK && !f.ended)
-        st = kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->shown,
-                      problem[0] ? problem : curl_easy_strerror(code));
-    else if (!f.ended && (status < 200 || status > 299))
-        st = server_says(status, &f.problem, err);
-    kap_buf_done(&f.problem);
+    if (code != CURLE_OK && !f.is_stopped)
+        st = kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->public_url,
+                      curl_error[0] ? curl_error : curl_easy_strerror(code));
+    else if (!f.is_stopped && (status < 200 || status > 299))
+        st = report_error_response(status, &f.error_body, err);
+    kap_buf_done(&f.error_body);
     return st;
 }
 
 enum kap_status kap_client_follow(struct kap_client *c, const char *path, int64_t for_ns,
                                   bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err)
 {
-    return follow(c, path, NULL, for_ns, fn, ctx, err);
+    return stream_response(c, path, NULL, for_ns, fn, ctx, err);
 }
 
 enum kap_status kap_client_download(struct kap_client *c, const char *path, bool (*fn)(void *ctx, struct kap_str piece),
@@ -212,7 +213,7 @@ enum kap_status kap_client_download(struct kap_client *c, const char *path, bool
 {
     curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_TIME, (c->timeout_ms + 999) / 1000);
-    const enum kap_status st = follow(c, path, NULL, 0, fn, ctx, err);
+    const enum kap_status st = stream_response(c, path, NULL, 0, fn, ctx, err);
     curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_TIME, 0L);
     return st;
 }
@@ -220,7 +221,7 @@ enum kap_status kap_client_download(struct kap_client *c, const char *path, bool
 enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, struct kap_str body,
                                        bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err)
 {
-    return follow(c, path, &body, 0, fn, ctx, err);
+    return stream_response(c, path, &body, 0, fn, ctx, err);
 }
 
 /* What the server wants to be known beside its answer. */
@@ -237,11 +238,11 @@ static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
     return line.n;
 }
 
-static enum kap_status timed_out(const struct kap_client *c, const char *method, struct kap_error *err)
+static enum kap_status report_timeout(const struct kap_client *c, const char *method, struct kap_error *err)
 {
     return kap_fail(err, KAP_ETIMEOUT,
                     "no response from the server at %s within %gs%s; -timeout or KAPACITOR_TIMEOUT sets this limit",
-                    c->shown, (double)c->timeout_ms / 1000,
+                    c->public_url, (double)c->timeout_ms / 1000,
                     strcmp(method, "GET") == 0 ? "" : " (it may still carry out the request)");
 }
 
@@ -249,19 +250,19 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
                                 struct kap_buf *out, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
-    KAP_AUTO_BUF struct kap_buf answer = { .max = MAX_ANSWER_BYTES };
-    char problem[CURL_ERROR_SIZE] = "";
+    KAP_AUTO_BUF struct kap_buf response = { .max = MAX_RESPONSE_BYTES };
+    char curl_error[CURL_ERROR_SIZE] = "";
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
-    whole_url(c, path, &url);
+    build_url(c, path, &url);
     kap_http_url(c->curl, kap_buf_str(&url));
     curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, method);
     curl_easy_setopt(c->curl, CURLOPT_HTTPHEADER, headers);
     kap_http_follow(c->curl);
     curl_easy_setopt(c->curl, CURLOPT_USERAGENT, "KapacitorClient");
-    curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, receive);
-    curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &answer);
+    curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, receive_body);
+    curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &response);
     curl_easy_setopt(c->curl, CURLOPT_HEADERFUNCTION, receive_header);
-    curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, problem);
+    curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, curl_error);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body ? body->p : NULL);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)(body ? body->n : 0));
     if (body == NULL)
@@ -270,33 +271,33 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     const CURLcode code = curl_easy_perform(c->curl);
     curl_slist_free_all(headers);
     if (code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms)
-        return timed_out(c, method, err);
+        return report_timeout(c, method, err);
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->shown,
-                        problem[0] ? problem : curl_easy_strerror(code));
+        return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->public_url,
+                        curl_error[0] ? curl_error : curl_easy_strerror(code));
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status < 200 || status > 299)
-        return server_says(status, &answer, err);
+        return report_error_response(status, &response, err);
     if (out)
-        kap_buf_add(out, kap_buf_str(&answer));
+        kap_buf_add(out, kap_buf_str(&response));
     return KAP_OK;
 }
 
-enum kap_status kap_client_json(struct kap_client *c, const char *method, const char *path, const json_t *body,
-                                json_t **ret, struct kap_error *err)
+enum kap_status kap_client_call_json(struct kap_client *c, const char *method, const char *path, const json_t *body,
+                                     json_t **ret, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf answer = { 0 };
+    KAP_AUTO_BUF struct kap_buf response = { 0 };
     char *text = body ? json_dumps(body, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
     const struct kap_str sent = kap_str(text);
-    const enum kap_status st = kap_client_call(c, method, path, text ? &sent : NULL, &answer, err);
+    const enum kap_status st = kap_client_call(c, method, path, text ? &sent : NULL, &response, err);
     free(text);
     if (st != KAP_OK || ret == NULL)
         return st;
     json_error_t why;
-    json_t *json = answer.n ? json_loadb(answer.p, answer.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why) : NULL;
-    if (answer.n && json == NULL)
-        return kap_fail(err, KAP_EIO, "the response of %s is no JSON: %s (is it a Kapacitor server?)", c->shown,
+    json_t *json = response.n ? json_loadb(response.p, response.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why) : NULL;
+    if (response.n && json == NULL)
+        return kap_fail(err, KAP_EIO, "the response of %s is no JSON: %s (is it a Kapacitor server?)", c->public_url,
                         why.text);
     *ret = json;
     return KAP_OK;

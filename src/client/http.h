@@ -24,8 +24,8 @@ void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
                                 struct kap_buf *out, struct kap_error *err);
 /* The same with JSON both ways; `ret` (owned) may be NULL, and is NULL for an empty answer. */
-enum kap_status kap_client_json(struct kap_client *c, const char *method, const char *path, const json_t *body,
-                                json_t **ret, struct kap_error *err);
+enum kap_status kap_client_call_json(struct kap_client *c, const char *method, const char *path, const json_t *body,
+                                     json_t **ret, struct kap_error *err);
 /* GETs an endless answer: each piece is passed to fn as it arrives, until fn returns false, the server ends it or
  * `for_ns` have passed (0: no limit). */
 enum kap_status kap_client_follow(struct kap_client *c, const char *path, int64_t for_ns,

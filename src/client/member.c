@@ -9,7 +9,7 @@ static bool is_host_of(const char *name, const char *address)
     return a.has_port && kap_str_is(a.host, name);
 }
 
-static bool is_called(const json_t *member, const char *name)
+static bool matches_member(const json_t *member, const char *name)
 {
     static const char *const keys[] = { "id", "rpc-address", "api-address", "gossip-address" };
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
@@ -20,14 +20,15 @@ static bool is_called(const json_t *member, const char *name)
     return false;
 }
 
-enum kap_status kap_client_member(struct kap_client *c, const char *name, struct kap_buf *id, struct kap_error *err)
+enum kap_status kap_client_resolve_member(struct kap_client *c, const char *name, struct kap_buf *id,
+                                          struct kap_error *err)
 {
     json_t *cluster = NULL, *member;
     size_t i, found = 0;
-    KAP_TRY(kap_client_json(c, "GET", "/cluster", NULL, &cluster, err));
+    KAP_TRY(kap_client_call_json(c, "GET", "/cluster", NULL, &cluster, err));
     json_array_foreach(json_object_get(cluster, "members"), i, member)
     {
-        if (is_called(member, name) && found++ == 0)
+        if (matches_member(member, name) && found++ == 0)
             kap_buf_adds(id, json_string_value(json_object_get(member, "id")));
     }
     json_decref(cluster);

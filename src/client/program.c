@@ -31,8 +31,8 @@ static enum kap_status read_token(struct kap_str *ret, struct kap_error *err)
 {
     const char *value = getenv("KAPACITOR_TOKEN");
     const struct kap_str text = kap_str(value ? value : "");
-    const size_t mark = kap_utf8_mark(text);
-    *ret = kap_str_trim(kap_strn(text.p + mark, text.n - mark));
+    const size_t bom_bytes = kap_utf8_bom_length(text);
+    *ret = kap_str_trim(kap_strn(text.p + bom_bytes, text.n - bom_bytes));
     for (size_t i = 0; i < ret->n; i++)
         if ((unsigned char)ret->p[i] <= ' ' || ret->p[i] == '"' || ret->p[i] == '\'')
             return kap_fail(err, KAP_EINVAL,
@@ -43,7 +43,7 @@ static enum kap_status read_token(struct kap_str *ret, struct kap_error *err)
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
     const char *unsafe = getenv("KAPACITOR_UNSAFE_SSL"), *env = getenv("KAPACITOR_URL");
-    if (unsafe && *unsafe && !skip_verify && !kap_flags_bool(unsafe, &skip_verify))
+    if (unsafe && *unsafe && !skip_verify && !kap_flags_parse_bool(unsafe, &skip_verify))
         return kap_fail(err, KAP_EINVAL, "KAPACITOR_UNSAFE_SSL must be true or false, not \"%s\"", unsafe);
     if (url == NULL || *url == '\0')
         url = env && *env ? env : DEFAULT_URL;
@@ -57,53 +57,53 @@ enum kap_status kap_program_connect(const char *url, bool skip_verify, struct ka
     return KAP_OK;
 }
 
-enum kap_status kap_program_read(const char *path, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_program_read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     return kap_text_read_file(path, MAX_FILE_BYTES, out, err);
 }
 
-bool kap_program_ask(const char *question, char *ret, size_t size)
+bool kap_program_read_secret(const char *question, char *ret, size_t size)
 {
-    struct termios usual, quiet;
-    const bool terminal = tcgetattr(STDIN_FILENO, &usual) == 0;
-    if (terminal) {
+    struct termios saved, no_echo;
+    const bool is_terminal = tcgetattr(STDIN_FILENO, &saved) == 0;
+    if (is_terminal) {
         fputs(question, stderr);
-        quiet = usual;
-        quiet.c_lflag &= ~(tcflag_t)ECHO;
-        tcsetattr(STDIN_FILENO, TCSAFLUSH, &quiet);
+        no_echo = saved;
+        no_echo.c_lflag &= ~(tcflag_t)ECHO;
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &no_echo);
     }
-    const bool got = fgets(ret, (int)size, stdin) != NULL;
-    if (terminal) {
-        tcsetattr(STDIN_FILENO, TCSAFLUSH, &usual);
+    const bool has_line = fgets(ret, (int)size, stdin) != NULL;
+    if (is_terminal) {
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved);
         fputc('\n', stderr);
     }
-    if (got)
+    if (has_line)
         ret[strcspn(ret, "\r\n")] = '\0';
-    return got && ret[0];
+    return has_line && ret[0];
 }
 
-enum kap_status kap_program_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
-                                 struct kap_error *err)
+enum kap_status kap_program_parse_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
+                                       struct kap_error *err)
 {
-    enum { HOUR_CHARS = 5 };
+    enum { TIME_OF_DAY_LEN = 5 };
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
     const size_t n = strlen(text);
-    if (n == HOUR_CHARS)
+    if (n == TIME_OF_DAY_LEN)
         kap_time_format(&whole, now_ns, KAP_STR("2006-01-02T"));
     kap_buf_adds(&whole, text);
     if (!kap_parse_typed_time(kap_buf_str(&whole), NULL, ret))
         return kap_fail(err, KAP_EINVAL,
                         "-%s: \"%s\" is no time: use 14:30, 2026-12-20, \"2026-12-20 14:30\" or 2026-12-20T14:30:00Z",
                         flag, text);
-    if (n == HOUR_CHARS && *ret > now_ns)
+    if (n == TIME_OF_DAY_LEN && *ret > now_ns)
         *ret -= 24 * KAP_HOUR;
     return KAP_OK;
 }
 
-int kap_program_failed(const struct kap_error *err)
+int kap_program_report_error(const struct kap_error *err)
 {
     fprintf(stderr, "Error: %s\n", err->msg);
-    return err->status == KAP_ETIMEOUT ? KAP_EXIT_AWAY : KAP_EXIT_FAILED;
+    return err->status == KAP_ETIMEOUT ? KAP_EXIT_UNREACHABLE : KAP_EXIT_FAILED;
 }
 
 bool kap_program_print(const struct kap_buf *text)

@@ -7,7 +7,7 @@
 #include "client/flags.h"
 #include "client/http.h"
 
-enum { KAP_EXIT_USAGE = 1, KAP_EXIT_ARGUMENTS = 2, KAP_EXIT_FAILED = 3, KAP_EXIT_CLIENT = 4, KAP_EXIT_AWAY = 6 };
+enum { KAP_EXIT_USAGE = 1, KAP_EXIT_ARGUMENTS = 2, KAP_EXIT_FAILED = 3, KAP_EXIT_CLIENT = 4, KAP_EXIT_UNREACHABLE = 6 };
 
 /* The value of -timeout, for kap_program_connect(). NULL: KAPACITOR_TIMEOUT, then one minute. */
 extern const char *kap_program_timeout;
@@ -21,16 +21,16 @@ extern const char *kap_program_timeout;
  * KAPACITOR_UNSAFE_SSL, then http://localhost:9092. */
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
 /* Appends a file's text; at most 16 MiB. */
-enum kap_status kap_program_read(const char *path, struct kap_buf *out, struct kap_error *err);
+enum kap_status kap_program_read_file(const char *path, struct kap_buf *out, struct kap_error *err);
 /* What must not stand in an argument, where others could see it: asked for at the terminal, without an echo; else the first line of
  * standard input. False: there is none. */
-bool kap_program_ask(const char *question, char *ret, size_t size);
+bool kap_program_read_secret(const char *question, char *ret, size_t size);
 /* The time that a flag was given, in UTC: "2026-12-20", "2026-12-20 14:30", RFC 3339, or "14:30" for the last one before
  * `now_ns`. */
-enum kap_status kap_program_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
-                                 struct kap_error *err);
-/* "Error: .." on standard error; returns KAP_EXIT_FAILED, or KAP_EXIT_AWAY for KAP_ETIMEOUT. */
-int kap_program_failed(const struct kap_error *err);
+enum kap_status kap_program_parse_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
+                                       struct kap_error *err);
+/* "Error: .." on standard error; returns KAP_EXIT_FAILED, or KAP_EXIT_UNREACHABLE for KAP_ETIMEOUT. */
+int kap_program_report_error(const struct kap_error *err);
 /* Writes to standard output; false: it is closed or full. */
 bool kap_program_print(const struct kap_buf *text);
 

@@ -16,33 +16,33 @@ struct kap_text_table {
     size_t ncells, cap;
 };
 
-static locale_t unicode;
-static pthread_once_t unicode_once = PTHREAD_ONCE_INIT;
+static locale_t utf8_locale;
+static pthread_once_t utf8_locale_once = PTHREAD_ONCE_INIT;
 
-static void open_unicode(void)
+static void open_utf8_locale(void)
 {
-    unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    utf8_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
 }
 
 /* Columns of the terminal: Chinese characters and emojis take two, accents of their own none. */
-static int width_of(const char *text)
+static int measure_width(const char *text)
 {
     struct kap_str s = kap_str(text);
-    int all = 0;
+    int width = 0;
     uint32_t rune;
-    pthread_once(&unicode_once, open_unicode);
-    const locale_t before = unicode ? uselocale(unicode) : (locale_t)0;
+    pthread_once(&utf8_locale_once, open_utf8_locale);
+    const locale_t before = utf8_locale ? uselocale(utf8_locale) : (locale_t)0;
     for (size_t n; (n = kap_utf8_decode(s.p, s.n, &rune)) > 0; s = kap_strn(s.p + n, s.n - n))
-        all += KAP_MAX(wcwidth((wchar_t)rune), 0);
-    if (unicode)
+        width += KAP_MAX(wcwidth((wchar_t)rune), 0);
+    if (utf8_locale)
         uselocale(before);
-    return all;
+    return width;
 }
 
-static void grow(struct kap_text_table *t, size_t i, const char *cell)
+static void widen_column(struct kap_text_table *t, size_t i, const char *cell)
 {
-    if (!t->columns[i].fixed && width_of(cell) + 1 > t->widths[i])
-        t->widths[i] = width_of(cell) + 1;
+    if (!t->columns[i].is_fixed && measure_width(cell) + 1 > t->widths[i])
+        t->widths[i] = measure_width(cell) + 1;
 }
 
 struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns, size_t n)
@@ -54,7 +54,7 @@ struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns,
     for (size_t i = 0; i < n; i++) {
         t->columns[i] = columns[i];
         t->widths[i] = columns[i].width;
-        grow(t, i, columns[i].title);
+        widen_column(t, i, columns[i].title);
     }
     return t;
 }
@@ -69,18 +69,18 @@ void kap_text_table_free(struct kap_text_table *t)
     kap_free(t);
 }
 
-void kap_text_table_row(struct kap_text_table *t, const char *const *cells)
+void kap_text_table_add_row(struct kap_text_table *t, const char *const *cells)
 {
     KAP_GROW(t->cells, t->cap, t->ncells + t->n);
     for (size_t i = 0; i < t->n; i++) {
         struct kap_buf cell = { 0 };
         kap_add_printable(&cell, kap_str(cells[i]));
         t->cells[t->ncells] = kap_buf_take(&cell);
-        grow(t, i, t->cells[t->ncells++]);
+        widen_column(t, i, t->cells[t->ncells++]);
     }
 }
 
-static void pad(struct kap_buf *out, int n)
+static void add_spaces(struct kap_buf *out, int n)
 {
     for (; n > 0; n--)
         kap_buf_addc(out, ' ');
@@ -88,12 +88,12 @@ static void pad(struct kap_buf *out, int n)
 
 static void print_cell(const struct kap_text_table *t, size_t i, const char *cell, struct kap_buf *out)
 {
-    const int fill = t->widths[i] - width_of(cell);
-    if (t->columns[i].right)
-        pad(out, fill);
+    const int padding = t->widths[i] - measure_width(cell);
+    if (t->columns[i].is_right_aligned)
+        add_spaces(out, padding);
     kap_buf_adds(out, cell);
-    if (!t->columns[i].right && (i + 1 < t->n || t->columns[i].width > 0))
-        pad(out, fill);
+    if (!t->columns[i].is_right_aligned && (i + 1 < t->n || t->columns[i].width > 0))
+        add_spaces(out, padding);
 }
 
 void kap_text_table_print(const struct kap_text_table *t, struct kap_buf *out)

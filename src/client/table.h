@@ -8,16 +8,16 @@
 
 struct kap_text_column {
     const char *title;
-    int width;  /* at least */
-    bool fixed; /* does not grow */
-    bool right; /* aligned to the right, within `width` */
+    int width;             /* at least */
+    bool is_fixed;         /* does not grow */
+    bool is_right_aligned; /* aligned to the right, within `width` */
 };
 
 struct kap_text_table;
 
 struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns, size_t n);
 void kap_text_table_free(struct kap_text_table *t);
-void kap_text_table_row(struct kap_text_table *t, const char *const *cells); /* one for each column */
+void kap_text_table_add_row(struct kap_text_table *t, const char *const *cells); /* one for each column */
 void kap_text_table_print(const struct kap_text_table *t, struct kap_buf *out);
 
 #endif

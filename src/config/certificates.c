@@ -25,7 +25,8 @@ static int64_t read_expiry(const char *path, bool is_chain)
     return expires_s;
 }
 
-static struct kap_certificate_expiry describe(const struct kap_certificates *c, enum kap_certificate_use use)
+static struct kap_certificate_expiry describe_certificate(const struct kap_certificates *c,
+                                                          enum kap_certificate_use use)
 {
     const struct kap_config_http *http = kap_config_section(c->config, "http");
     const struct kap_config_rpc *rpc = kap_config_section(c->config, "rpc");
@@ -37,9 +38,9 @@ static struct kap_certificate_expiry describe(const struct kap_certificates *c, 
     return (struct kap_certificate_expiry){ all[use].key, all[use].file, c->expires_s[use] };
 }
 
-void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use use)
+void kap_certificates_record(struct kap_certificates *c, enum kap_certificate_use use)
 {
-    const char *file = describe(c, use).file;
+    const char *file = describe_certificate(c, use).file;
     c->expires_s[use] = file ? read_expiry(file, use != KAP_CERTIFICATE_RPC_CA) : 0;
 }
 
@@ -49,7 +50,7 @@ struct walk {
     struct kap_buf seen; /* "KEY FILE\n", as elements of a section may share a file */
 };
 
-static void add_client(void *ctx, const char *section, const char *file)
+static void report_client_certificate(void *ctx, const char *section, const char *file)
 {
     struct walk *w = ctx;
     KAP_AUTO_FREE char *key = kap_asprintf("%s.ssl-cert", section), *line = kap_asprintf("\n%s %s\n", key, file);
@@ -65,11 +66,11 @@ void kap_certificates_each(const struct kap_certificates *all,
 {
     struct walk w = { .fn = fn, .ctx = ctx };
     for (int use = 0; use < KAP_CERTIFICATE_USES; use++) {
-        const struct kap_certificate_expiry c = describe(all, (enum kap_certificate_use)use);
+        const struct kap_certificate_expiry c = describe_certificate(all, (enum kap_certificate_use)use);
         if (c.expires_s)
             fn(ctx, &c);
     }
-    kap_config_client_certificates(all->config, add_client, &w);
+    kap_config_client_certificates(all->config, report_client_certificate, &w);
     kap_buf_done(&w.seen);
 }
 

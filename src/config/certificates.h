@@ -1,5 +1,5 @@
 /* When the certificates of this server expire: those of HTTPS and RPC as it has read them, and client certificates
- * (ssl-cert), as their files are. Ownership: the daemon's. Threads: all; kap_certificates_note() on one. */
+ * (ssl-cert), as their files are. Ownership: the daemon's. Threads: all; kap_certificates_record() on one. */
 #ifndef KAP_CONFIG_CERTIFICATES_H
 #define KAP_CONFIG_CERTIFICATES_H
 
@@ -20,7 +20,7 @@ struct kap_certificates {
 };
 
 /* The server has just read this one. */
-void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use use);
+void kap_certificates_record(struct kap_certificates *c, enum kap_certificate_use use);
 void kap_certificates_each(const struct kap_certificates *all,
                            void (*fn)(void *ctx, const struct kap_certificate_expiry *c), void *ctx);
 void kap_certificates_stats(struct kap_certificates *c, struct kap_stat_writer *w);

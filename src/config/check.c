@@ -18,7 +18,7 @@ static bool is_empty(const struct kap_prop *p, const void *element)
 }
 
 /* Certificates and keys that cannot be read would make every connection fail. */
-static enum kap_status check_files(const struct kap_section *def, const void *element, struct kap_error *err)
+static enum kap_status check_tls_files(const struct kap_section *def, const void *element, struct kap_error *err)
 {
     static const char *const options[][2] = { { "ssl-ca", "TLS CA" },
                                               { "ssl-cert", "TLS client key/certificate" },
@@ -45,7 +45,7 @@ enum kap_status kap_config_check(const struct kap_section *def, const void *elem
     }
     if (def->check)
         KAP_TRY(def->check(element, err));
-    return is_used && kap_config_is_on(def, element, "use-ssl") ? check_files(def, element, err) : KAP_OK;
+    return is_used && kap_config_is_on(def, element, "use-ssl") ? check_tls_files(def, element, err) : KAP_OK;
 }
 
 void kap_config_client_certificates(const struct kap_config *c,
@@ -71,7 +71,7 @@ static enum kap_status check_elements(const struct kap_config *c, struct kap_err
         for (size_t i = 0; i < s->n; i++) {
             const void *element = kap_config_element_at(s, i);
             if (kap_config_is_on(s->def, element, "enabled") && kap_config_check(s->def, element, err) != KAP_OK)
-                return kap_wrap(err, s->def->many ? "[[%s]]" : "[%s]", s->def->name);
+                return kap_wrap(err, s->def->is_repeatable ? "[[%s]]" : "[%s]", s->def->name);
         }
     }
     return KAP_OK;
@@ -89,21 +89,21 @@ static enum kap_status check_prometheus_names(const struct kap_config *c, struct
 /* Names are unique, and which of several is the default one is clear. */
 static enum kap_status check_influxdbs(const struct kap_config *c, struct kap_error *err)
 {
-    size_t n, used = 0;
-    const struct kap_config_influxdb *v = kap_config_elements(c, "influxdb", &n), *first = NULL;
+    size_t n, nenabled = 0;
+    const struct kap_config_influxdb *v = kap_config_elements(c, "influxdb", &n), *default_db = NULL;
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < i; k++)
             if (kap_str_eq(v[k].name, v[i].name))
                 return kap_fail(err, KAP_EINVAL, "[[influxdb]]: there are two of the name \"%.*s\"",
                                 KAP_STR_ARG(v[i].name));
-        if (first && v[i].enabled && v[i].is_default)
+        if (default_db && v[i].enabled && v[i].is_default)
             return kap_fail(err, KAP_EINVAL, "[[influxdb]]: both \"%.*s\" and \"%.*s\" are the default one",
-                            KAP_STR_ARG(first->name), KAP_STR_ARG(v[i].name));
+                            KAP_STR_ARG(default_db->name), KAP_STR_ARG(v[i].name));
         if (v[i].enabled && v[i].is_default)
-            first = &v[i];
-        used += v[i].enabled;
+            default_db = &v[i];
+        nenabled += v[i].enabled;
     }
-    return used < 2 || first
+    return nenabled < 2 || default_db
                ? KAP_OK
                : kap_fail(err, KAP_EINVAL, "[[influxdb]]: one of those that are enabled needs default = true");
 }
@@ -162,7 +162,7 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
     return KAP_OK;
 }
 
-static enum kap_status refuse_notes(const struct kap_config *c, struct kap_error *err)
+static enum kap_status fail_on_notes(const struct kap_config *c, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     for (size_t i = 0; i < c->nnotes; i++)
@@ -179,38 +179,39 @@ enum kap_status kap_config_check_all(const struct kap_config *c, bool strict, st
     KAP_TRY(check_influxdbs(c, err));
     KAP_TRY(check_prometheus_names(c, err));
     if (strict)
-        KAP_TRY(refuse_notes(c, err));
+        KAP_TRY(fail_on_notes(c, err));
     KAP_TRY(check_rpc(c, err));
     KAP_TRY(check_cluster(c, err));
     return check_http(c, err);
 }
 
-static bool is_default(const struct kap_section *def, const struct kap_prop *p, const void *element)
+static bool has_default_value(const struct kap_section *def, const struct kap_prop *p, const void *element)
 {
-    KAP_AUTO_FREE char *usual = kap_calloc(1, def->size);
+    KAP_AUTO_FREE char *defaults = kap_calloc(1, def->size);
     const char *given = (const char *)element + p->offset;
     if (def->init)
-        def->init(usual);
+        def->init(defaults);
     switch (p->kind) {
     case KAP_PROP_STRING:
-        return kap_str_eq(*(const struct kap_str *)given, *(const struct kap_str *)(usual + p->offset));
-    case KAP_PROP_BOOL: return *(const bool *)given == *(const bool *)(usual + p->offset);
-    case KAP_PROP_FLOAT: return memcmp(given, usual + p->offset, sizeof(double)) == 0;
+        return kap_str_eq(*(const struct kap_str *)given, *(const struct kap_str *)(defaults + p->offset));
+    case KAP_PROP_BOOL: return *(const bool *)given == *(const bool *)(defaults + p->offset);
+    case KAP_PROP_FLOAT: return memcmp(given, defaults + p->offset, sizeof(double)) == 0;
     case KAP_PROP_INT:
-    case KAP_PROP_DURATION: return *(const int64_t *)given == *(const int64_t *)(usual + p->offset);
+    case KAP_PROP_DURATION: return *(const int64_t *)given == *(const int64_t *)(defaults + p->offset);
     default: return false;
     }
 }
 
 /* Keys that are only accepted for files of other versions, as their description says. Sample files have them with
  * their defaults, which is not worth a note. */
-static void note_unused(struct kap_config *c, const struct kap_config_state *s, size_t i)
+static void note_unused_keys(struct kap_config *c, const struct kap_config_state *s, size_t i)
 {
     for (size_t k = 0; s->def->props[k].kind != KAP_PROP_END; k++) {
         const struct kap_prop *p = &s->def->props[k];
         if (s->given_values[i][k] && strstr(p->doc, KAP_CONFIG_UNUSED) &&
-            !is_default(s->def, p, kap_config_element_at(s, i)))
-            kap_config_note(c, KAP_LOG_INFO, "%s has no effect", kap_config_key_place(c, s->def, kap_str(p->option)));
+            !has_default_value(s->def, p, kap_config_element_at(s, i)))
+            kap_config_add_note(c, KAP_LOG_INFO, "%s has no effect",
+                                kap_config_describe_key(c, s->def, kap_str(p->option)));
     }
 }
 
@@ -225,10 +226,10 @@ static void note_console_urls(struct kap_config *c)
         if (item.n == 0)
             continue;
         if (kap_console_url_read(item, arena, &url, &err) != KAP_OK)
-            kap_config_note(c, KAP_LOG_WARN, "[http]: console-url: %s; notifications have no links to it", err.msg);
+            kap_config_add_note(c, KAP_LOG_WARN, "[http]: console-url: %s; notifications have no links to it", err.msg);
         else if (url.n != item.n)
-            kap_config_note(c, KAP_LOG_WARN,
-                            "[http]: console-url: a URL has no scheme, so its links begin with http://");
+            kap_config_add_note(c, KAP_LOG_WARN,
+                                "[http]: console-url: a URL has no scheme, so its links begin with http://");
     }
 }
 
@@ -238,12 +239,13 @@ void kap_config_precheck(struct kap_config *c)
     for (size_t k = 0; k < c->nstates; k++) {
         const struct kap_config_state *s = &c->states[k];
         for (size_t i = 0; i < s->n; i++)
-            note_unused(c, s, i);
+            note_unused_keys(c, s, i);
         for (size_t i = 0; s->def->precheck && i < s->n; i++) {
             const void *element = kap_config_element_at(s, i);
             const char *why = kap_config_is_on(s->def, element, "enabled") ? s->def->precheck(NULL, element) : NULL;
             if (why)
-                kap_config_note(c, KAP_LOG_WARN, s->def->many ? "[[%s]]: %s" : "[%s]: %s", s->def->name, why);
+                kap_config_add_note(c, KAP_LOG_WARN, s->def->is_repeatable ? "[[%s]]: %s" : "[%s]: %s", s->def->name,
+                                    why);
         }
     }
 }

@@ -17,7 +17,7 @@ extern char **environ;
 /* --- which sections there are --- */
 
 /* Capitals do not matter, as for keys. */
-struct kap_config_state *kap_config_find(const struct kap_config *c, struct kap_str name)
+struct kap_config_state *kap_config_find_section(const struct kap_config *c, struct kap_str name)
 {
     for (size_t i = 0; i < c->nstates; i++) {
         if (kap_str_is_nocase(name, c->states[i].def->name))
@@ -32,7 +32,7 @@ static void add_section(struct kap_config *c, const struct kap_section *def)
     c->states[c->nstates++] = (struct kap_config_state){ .def = def };
 }
 
-static const char *handler_element_key(const struct kap_handler_type *type)
+static const char *find_element_key(const struct kap_handler_type *type)
 {
     static const char *const names[] = { "workspace", "endpoint", "id", "name" };
     for (size_t n = 0; n < KAP_COUNT(names); n++) {
@@ -44,11 +44,11 @@ static const char *handler_element_key(const struct kap_handler_type *type)
     return NULL;
 }
 
-static void add_handlers(struct kap_config *c, const struct kap_handler_type *const *handlers)
+static void add_handler_sections(struct kap_config *c, const struct kap_handler_type *const *handlers)
 {
     for (; handlers && *handlers; handlers++) {
         const struct kap_handler_type *type = *handlers;
-        if (type->section == NULL || type->config_props == NULL || kap_config_find(c, kap_str(type->section)))
+        if (type->section == NULL || type->config_props == NULL || kap_config_find_section(c, kap_str(type->section)))
             continue;
         struct kap_section *def = KAP_ARENA_NEW(c->arena, struct kap_section);
         *def = (struct kap_section){
@@ -60,10 +60,10 @@ static void add_handlers(struct kap_config *c, const struct kap_handler_type *co
             .needs = type->config_needs,
             .check = type->config_check,
             .precheck = type->precheck,
-            .many = type->config_many,
+            .is_repeatable = type->config_many,
             .has_default = type->config_many,
-            .element_key = type->config_many ? handler_element_key(type) : NULL,
-            .overridable = true,
+            .element_key = type->config_many ? find_element_key(type) : NULL,
+            .is_overridable = true,
         };
         add_section(c, def);
     }
@@ -71,7 +71,7 @@ static void add_handlers(struct kap_config *c, const struct kap_handler_type *co
 
 /* --- elements --- */
 
-size_t kap_config_props(const struct kap_section *def)
+size_t kap_config_count_props(const struct kap_section *def)
 {
     size_t n = 0;
     while (def->props[n].kind != KAP_PROP_END)
@@ -84,12 +84,12 @@ void *kap_config_element_at(const struct kap_config_state *s, size_t i)
     return (char *)s->elements + i * s->def->size;
 }
 
-struct kap_str *kap_config_key(const struct kap_config_state *s, size_t i)
+struct kap_str *kap_config_subtable_name(const struct kap_config_state *s, size_t i)
 {
     return (struct kap_str *)(void *)((char *)kap_config_element_at(s, i) + s->def->key_offset);
 }
 
-void kap_config_add(struct kap_config *c, struct kap_config_state *s)
+void kap_config_add_element(struct kap_config *c, struct kap_config_state *s)
 {
     const size_t size = s->def->size;
     if (s->n == s->cap) {
@@ -100,7 +100,7 @@ void kap_config_add(struct kap_config *c, struct kap_config_state *s)
     memset(kap_config_element_at(s, s->n), 0, size);
     if (s->def->init)
         s->def->init(kap_config_element_at(s, s->n));
-    s->given_values[s->n] = KAP_ARENA_ARRAY(c->arena, const struct kap_toml *, kap_config_props(s->def) + 1);
+    s->given_values[s->n] = KAP_ARENA_ARRAY(c->arena, const struct kap_toml *, kap_config_count_props(s->def) + 1);
     s->n++;
 }
 
@@ -131,10 +131,10 @@ static const char *find_file(const struct kap_config *c, const char *given)
 {
     if (given && *given)
         return given;
-    const char *path = kap_config_env(c, "KAPACITOR_CONFIG_PATH");
+    const char *path = kap_config_getenv(c, "KAPACITOR_CONFIG_PATH");
     if (path && *path)
         return path;
-    const char *home = kap_config_env(c, "HOME");
+    const char *home = kap_config_getenv(c, "HOME");
     if (home && *home) {
         path = kap_arena_printf(c->arena, "%s/.kapacitor/kapacitor.conf", home);
         if (access(path, R_OK) == 0)
@@ -145,15 +145,15 @@ static const char *find_file(const struct kap_config *c, const char *given)
 }
 
 /* Without a file the server keeps its data in the user's home, as the stock server does. */
-static void demo_defaults(struct kap_config *c)
+static void use_home_directories(struct kap_config *c)
 {
-    const char *home = kap_config_env(c, "HOME");
+    const char *home = kap_config_getenv(c, "HOME");
     const char *dir = kap_arena_printf(c->arena, "%s/.kapacitor", home && *home ? home : ".");
-    struct kap_config_root *root = kap_config_element_at(kap_config_find(c, KAP_STR("")), 0);
+    struct kap_config_root *root = kap_config_element_at(kap_config_find_section(c, KAP_STR("")), 0);
     root->data_dir = kap_str(dir);
-    struct kap_config_replay *replay = kap_config_element_at(kap_config_find(c, KAP_STR("replay")), 0);
+    struct kap_config_replay *replay = kap_config_element_at(kap_config_find_section(c, KAP_STR("replay")), 0);
     replay->dir = kap_str(kap_arena_printf(c->arena, "%s/replay", dir));
-    struct kap_config_load *load = kap_config_element_at(kap_config_find(c, KAP_STR("load")), 0);
+    struct kap_config_load *load = kap_config_element_at(kap_config_find_section(c, KAP_STR("load")), 0);
     load->dir = kap_str(kap_arena_printf(c->arena, "%s/load", dir));
 }
 
@@ -174,7 +174,7 @@ static struct kap_strings split_list(struct kap_arena *arena, const char *text)
 
 static void apply_flags(struct kap_config *c, const struct kap_config_args *args)
 {
-    struct kap_config_root *top = kap_config_element_at(kap_config_find(c, KAP_STR("")), 0);
+    struct kap_config_root *top = kap_config_element_at(kap_config_find_section(c, KAP_STR("")), 0);
     if (args->hostname && *args->hostname)
         top->hostname = kap_str(kap_arena_strdup(c->arena, args->hostname));
     if (args->disable_handlers)
@@ -185,11 +185,11 @@ static void apply_flags(struct kap_config *c, const struct kap_config_args *args
 }
 
 /* The file is usually that of a production server: its ports are taken, and its cluster must not get a shadow. */
-static void separate_shadow(struct kap_config *c)
+static void isolate_shadow_server(struct kap_config *c)
 {
-    const struct kap_config_root *top = kap_config_element_at(kap_config_find(c, KAP_STR("")), 0);
-    const struct kap_config_state *clusters = kap_config_find(c, KAP_STR("cluster"));
-    const struct kap_config_state *rpcs = kap_config_find(c, KAP_STR("rpc"));
+    const struct kap_config_root *top = kap_config_element_at(kap_config_find_section(c, KAP_STR("")), 0);
+    const struct kap_config_state *clusters = kap_config_find_section(c, KAP_STR("cluster"));
+    const struct kap_config_state *rpcs = kap_config_find_section(c, KAP_STR("rpc"));
     struct kap_config_cluster *cluster = kap_config_element_at(clusters, 0);
     struct kap_config_rpc *rpc = kap_config_element_at(rpcs, 0);
     if (!top->shadow)
@@ -200,7 +200,7 @@ static void separate_shadow(struct kap_config *c)
     cluster->advertise_address = rpc->advertise_address = KAP_STR("127.0.0.1:0");
 }
 
-static enum kap_status load(struct kap_config *c, const struct kap_config_args *args, struct kap_error *err)
+static enum kap_status load_sections(struct kap_config *c, const struct kap_config_args *args, struct kap_error *err)
 {
     c->path = find_file(c, args->path);
     struct kap_toml empty = { .kind = KAP_TOML_TABLE }, *root = &empty;
@@ -210,15 +210,15 @@ static enum kap_status load(struct kap_config *c, const struct kap_config_args *
             return kap_wrap(err, "configuration file");
         KAP_TRY(kap_toml_parse(kap_buf_str(&text), c->path, c->arena, &root, err));
     }
-    kap_config_add(c, kap_config_find(c, KAP_STR("")));
+    kap_config_add_element(c, kap_config_find_section(c, KAP_STR("")));
     KAP_TRY(kap_config_read(c, root, err));
     if (c->path == NULL)
-        demo_defaults(c);
+        use_home_directories(c);
     KAP_TRY(kap_config_apply_environment(c, err));
     apply_flags(c, args);
-    separate_shadow(c);
-    kap_config_look_at_hostname(c);
-    struct kap_config_auth *auth = kap_config_element_at(kap_config_find(c, KAP_STR("auth")), 0);
+    isolate_shadow_server(c);
+    kap_config_note_bad_hostname(c);
+    struct kap_config_auth *auth = kap_config_element_at(kap_config_find_section(c, KAP_STR("auth")), 0);
     if (auth->bcrypt_cost == 0) /* as Kapacitor 1.6 and later write it */
         auth->bcrypt_cost = KAP_CONFIG_BCRYPT_COST;
     KAP_TRY(kap_config_check_all(c, args->strict, err));
@@ -239,8 +239,8 @@ enum kap_status kap_config_load(const struct kap_config_args *args, struct kap_c
         add_section(c, *s);
     for (const struct kap_section *const *s = args->sections; s && *s; s++)
         add_section(c, *s);
-    add_handlers(c, args->handlers);
-    const enum kap_status st = load(c, args, err);
+    add_handler_sections(c, args->handlers);
+    const enum kap_status st = load_sections(c, args, err);
     if (st != KAP_OK) {
         kap_config_free(c);
         return st;
@@ -280,7 +280,7 @@ size_t kap_config_notes(const struct kap_config *c, const struct kap_config_note
 
 const void *kap_config_elements(const struct kap_config *c, const char *name, size_t *ret_n)
 {
-    const struct kap_config_state *s = kap_config_find(c, kap_str(name));
+    const struct kap_config_state *s = kap_config_find_section(c, kap_str(name));
     *ret_n = s ? s->n : 0;
     return s && s->n > 0 ? s->elements : NULL;
 }
@@ -291,13 +291,14 @@ const void *kap_config_section(const struct kap_config *c, const char *name)
     return kap_config_elements(c, name, &n);
 }
 
-bool kap_config_given(const struct kap_config *c, const char *name)
+bool kap_config_is_given(const struct kap_config *c, const char *name)
 {
-    const struct kap_config_state *s = kap_config_find(c, kap_str(name));
-    return s && s->given;
+    const struct kap_config_state *s = kap_config_find_section(c, kap_str(name));
+    return s && s->is_given;
 }
 
-void kap_config_advertise(struct kap_str advertise, struct kap_str bind, struct kap_str hostname, struct kap_buf *out)
+void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind, struct kap_str hostname,
+                                   struct kap_buf *out)
 {
     if (advertise.n > 0) {
         kap_buf_add(out, advertise);

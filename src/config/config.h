@@ -29,13 +29,13 @@ struct kap_section {
     size_t size;                  /* of the struct of one element */
     void (*init)(void *config);   /* defaults; may be NULL */
     const struct kap_prop *props; /* KAP_PROP_CALL: set() gets (key, value) for each entry of a table */
-    bool many;                    /* [[name]]; [name] is one element */
+    bool is_repeatable;           /* [[name]]; [name] is one element */
     bool env_without_index;  /* many: KAPACITOR_NAME_KEY is about the only element, as well as KAPACITOR_NAME_0_KEY */
     bool has_default;        /* many: there is one element with defaults when the file has none */
     const char *element_key; /* the option that names an element: "endpoint" */
-    bool overridable;        /* the API may change it while the server runs */
+    bool is_overridable;     /* the API may change it while the server runs */
     /* many, as tables of a table: "a.b" is [a.b.KEY]. The key goes to the struct kap_str at key_offset. */
-    bool keyed;
+    bool is_keyed;
     size_t key_offset;
     const struct kap_handler_need *needs; /* ends with an empty one; may be NULL */
     /* What the tables cannot say of an element; may be NULL. */
@@ -73,17 +73,17 @@ const void *kap_config_section(const struct kap_config *c, const char *name);
 /* All elements as one array of structs of the section's size. */
 const void *kap_config_elements(const struct kap_config *c, const char *name, size_t *ret_n);
 /* Was it in the file or set by the environment? */
-bool kap_config_given(const struct kap_config *c, const char *name);
+bool kap_config_is_given(const struct kap_config *c, const char *name);
 /* The effective configuration as TOML, with all secrets. */
 void kap_config_print(const struct kap_config *c, struct kap_buf *out);
 /* The same as `kapacitord config` prints it: secrets that were read from files are named by their files. */
-void kap_config_print_files(const struct kap_config *c, struct kap_buf *out);
+void kap_config_print_with_paths(const struct kap_config *c, struct kap_buf *out);
 /* Keys of sections that the API cannot change (overridable) whose values differ; key "": the number of elements does. */
-void kap_config_differences(const struct kap_config *a, const struct kap_config *b,
-                            void (*fn)(void *ctx, const char *section, const char *key), void *ctx);
+void kap_config_each_difference(const struct kap_config *a, const struct kap_config *b,
+                                void (*fn)(void *ctx, const char *section, const char *key), void *ctx);
 #define KAP_CONFIG_HIDDEN "xxxxx"
 /* Appends a value as people may see it: the passwords of a URL are KAP_CONFIG_HIDDEN. */
-void kap_config_hide(struct kap_str value, struct kap_buf *out);
+void kap_config_redact_url(struct kap_str value, struct kap_buf *out);
 /* One element as the API shows it: options as a JSON object, secrets as true (set) or false, and what others hold of secrets as
  * KAP_CONFIG_HIDDEN. `redacted` gets an array of the names of secrets; may be NULL. False: no such element. */
 bool kap_config_show(const struct kap_config *c, const char *section, size_t element, struct kap_json *options,
@@ -106,7 +106,7 @@ struct kap_config_change {
 enum kap_status kap_config_override(const struct kap_config *base, const struct kap_config_change *changes, size_t n,
                                     struct kap_config **ret, struct kap_error *err);
 /* The i-th section that can be overridden, in byte order of the names; NULL past the end. */
-const struct kap_section *kap_config_overridable(const struct kap_config *c, size_t i);
+const struct kap_section *kap_config_overridable_at(const struct kap_config *c, size_t i);
 /* The i-th element of a section in byte order of their names; false past the end. *ret_element is its index for
  * kap_config_show(). */
 bool kap_config_element_name(const struct kap_config *c, const char *section, size_t i, struct kap_str *ret_name,
@@ -114,7 +114,8 @@ bool kap_config_element_name(const struct kap_config *c, const char *section, si
 
 /* "host:port" that others reach a service at: `advertise` as it is, else `hostname` and the port of `bind`.
  */
-void kap_config_advertise(struct kap_str advertise, struct kap_str bind, struct kap_str hostname, struct kap_buf *out);
+void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind, struct kap_str hostname,
+                                   struct kap_buf *out);
 
 /* --- sections; strings are never NULL --- */
 
@@ -238,7 +239,7 @@ struct kap_config_pairs {
 /* For the set() of a table: adds its (key, value), or replaces the value of a key. `lists`: values are lists of strings,
  * else strings. */
 enum kap_status kap_config_add_pair(struct kap_config_pairs *pairs, struct kap_arena *arena, const struct kap_arg *args,
-                                    size_t nargs, bool lists, struct kap_error *err);
+                                    size_t nargs, bool has_lists, struct kap_error *err);
 
 struct kap_config_influxdb { /* [[influxdb]] */
     bool enabled, is_default;

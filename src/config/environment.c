@@ -5,7 +5,7 @@
 
 #include <strings.h>
 
-const char *kap_config_env(const struct kap_config *c, const char *name)
+const char *kap_config_getenv(const struct kap_config *c, const char *name)
 {
     const size_t n = strlen(name);
     for (const char *const *e = c->env; *e; e++) {
@@ -22,7 +22,7 @@ static const char *const other_variables[] = { "KAPACITOR_URL",  "KAPACITOR_UNSA
                                                "KAPACITOR_OPTS", "KAPACITOR_VERSION",    "KAPACITOR_JOIN_TOKEN" };
 
 /* Kubernetes and Docker set such variables for each service: KAPACITOR_SERVICE_HOST, KAPACITOR_PORT_9092_TCP_ADDR. */
-static bool is_of_service(struct kap_str name)
+static bool is_service_variable(struct kap_str name)
 {
     static const char *const parts[] = { "_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP", "_ENV_" };
     for (size_t i = 0; i < KAP_COUNT(parts); i++)
@@ -32,23 +32,23 @@ static bool is_of_service(struct kap_str name)
 }
 
 /* After all others were read: misspelt ones. */
-static void note_unknown(struct kap_config *c)
+static void note_unknown_variables(struct kap_config *c)
 {
     for (const char *const *e = c->env; *e; e++) {
         const struct kap_str name = kap_strn(*e, strcspn(*e, "="));
         bool known = c->env_used[e - c->env] || !kap_str_has_prefix(name, KAP_STR("KAPACITOR_")) || !(*e)[name.n] ||
-                     !(*e)[name.n + 1] || is_of_service(name);
+                     !(*e)[name.n + 1] || is_service_variable(name);
         for (size_t i = 0; i < KAP_COUNT(other_variables) && !known; i++)
             known = kap_str_is(name, other_variables[i]);
         if (!known)
-            kap_config_note(c, KAP_LOG_WARN,
-                            "environment variable %.*s has no effect: the configuration has no such key",
-                            KAP_STR_ARG(name));
+            kap_config_add_note(c, KAP_LOG_WARN,
+                                "environment variable %.*s has no effect: the configuration has no such key",
+                                KAP_STR_ARG(name));
     }
 }
 
 /* A section or key as it stands in a variable's name. */
-static const char *env_name(struct kap_arena *arena, const char *s)
+static const char *make_env_name(struct kap_arena *arena, const char *s)
 {
     char *name = kap_arena_strdup(arena, s);
     for (char *p = name; *p; p++)
@@ -56,7 +56,7 @@ static const char *env_name(struct kap_arena *arena, const char *s)
     return name;
 }
 
-static struct kap_toml *env_scalar(struct kap_config *c, enum kap_toml_kind kind, const char *text)
+static struct kap_toml *new_toml_value(struct kap_config *c, enum kap_toml_kind kind, const char *text)
 {
     struct kap_toml *v = KAP_ARENA_NEW(c->arena, struct kap_toml);
     v->kind = kind;
@@ -65,10 +65,10 @@ static struct kap_toml *env_scalar(struct kap_config *c, enum kap_toml_kind kind
 }
 
 /* The text of a variable as the value that the key wants. */
-static enum kap_status env_value(struct kap_config *c, const struct kap_prop *p, const char *text,
-                                 struct kap_toml **ret, struct kap_error *err)
+static enum kap_status parse_env_value(struct kap_config *c, const struct kap_prop *p, const char *text,
+                                       struct kap_toml **ret, struct kap_error *err)
 {
-    struct kap_toml *v = env_scalar(c, KAP_TOML_STRING, text);
+    struct kap_toml *v = new_toml_value(c, KAP_TOML_STRING, text);
     switch (p->kind) {
     case KAP_PROP_INT:
         v->kind = KAP_TOML_INT;
@@ -94,33 +94,33 @@ static enum kap_status env_value(struct kap_config *c, const struct kap_prop *p,
 }
 
 /* NAME_0, NAME_1, ..: elements that exist are replaced, the next one may be added. NULL: none is set. */
-static struct kap_toml *env_list(struct kap_config *c, const char *name, const struct kap_strings *now)
+static struct kap_toml *read_env_list(struct kap_config *c, const char *name, const struct kap_strings *current)
 {
     struct kap_toml *list = NULL;
     for (size_t i = 0; i < KAP_CONFIG_MAX_ELEMENTS; i++) {
-        const char *text = kap_config_env(c, kap_arena_printf(c->arena, "%s_%zu", name, i));
-        if (text == NULL && i >= now->n)
+        const char *text = kap_config_getenv(c, kap_arena_printf(c->arena, "%s_%zu", name, i));
+        if (text == NULL && i >= current->n)
             break;
         if (list == NULL)
-            list = env_scalar(c, KAP_TOML_ARRAY, "");
-        list->items = KAP_ARENA_ROOM(c->arena, list->items, list->nitems);
-        struct kap_toml *item = env_scalar(c, KAP_TOML_STRING, text ? text : "");
+            list = new_toml_value(c, KAP_TOML_ARRAY, "");
+        list->items = KAP_ARENA_GROW(c->arena, list->items, list->nitems);
+        struct kap_toml *item = new_toml_value(c, KAP_TOML_STRING, text ? text : "");
         if (text == NULL)
-            item->s = now->v[i];
+            item->s = current->v[i];
         list->items[list->nitems++] = item;
     }
     return list;
 }
 
 /* NAME_KEY for the keys that a table of the file has, as they are written there or in capital letters. NULL: none is set. */
-static struct kap_toml *env_table(struct kap_config *c, const char *name, const struct kap_toml *given)
+static struct kap_toml *read_env_table(struct kap_config *c, const char *name, const struct kap_toml *given)
 {
     struct kap_toml *table = NULL;
     for (size_t i = 0; given && i < given->npairs; i++) {
         const char *key = kap_arena_printf(c->arena, "%.*s", KAP_STR_ARG(given->pairs[i].key));
-        const char *text = kap_config_env(c, kap_arena_printf(c->arena, "%s_%s", name, key));
+        const char *text = kap_config_getenv(c, kap_arena_printf(c->arena, "%s_%s", name, key));
         if (text == NULL)
-            text = kap_config_env(c, kap_arena_printf(c->arena, "%s_%s", name, env_name(c->arena, key)));
+            text = kap_config_getenv(c, kap_arena_printf(c->arena, "%s_%s", name, make_env_name(c->arena, key)));
         if (text == NULL)
             continue;
         if (table == NULL) {
@@ -129,38 +129,38 @@ static struct kap_toml *env_table(struct kap_config *c, const char *name, const 
             table->pairs = KAP_ARENA_ARRAY(c->arena, struct kap_toml_pair, given->npairs);
             memcpy(table->pairs, given->pairs, given->npairs * sizeof *table->pairs);
         }
-        table->pairs[i].value = env_scalar(c, KAP_TOML_STRING, text);
+        table->pairs[i].value = new_toml_value(c, KAP_TOML_STRING, text);
     }
     return table;
 }
 
-static enum kap_status env_key(struct kap_config *c, struct kap_config_state *s, size_t i, const struct kap_prop *p,
-                               const char *prefix, struct kap_error *err)
+static enum kap_status apply_env_to_key(struct kap_config *c, struct kap_config_state *s, size_t i,
+                                        const struct kap_prop *p, const char *prefix, struct kap_error *err)
 {
-    const char *name = kap_arena_printf(c->arena, "%s%s", prefix, env_name(c->arena, p->option));
+    const char *name = kap_arena_printf(c->arena, "%s%s", prefix, make_env_name(c->arena, p->option));
     const size_t k = (size_t)(p - s->def->props);
     struct kap_toml *v = NULL;
-    const char *text = kap_config_env(c, name);
+    const char *text = kap_config_getenv(c, name);
     enum kap_status st = KAP_OK;
     if (p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD) {
         const void *at = (const char *)kap_config_element_at(s, i) + p->offset;
-        v = env_list(c, name, at);
+        v = read_env_list(c, name, at);
         /* an unchanged list comes back when no variable named it */
-        bool named = false;
-        for (size_t e = 0; v && e < v->nitems && !named; e++)
-            named = kap_config_env(c, kap_arena_printf(c->arena, "%s_%zu", name, e)) != NULL;
-        if (!named)
+        bool has_variable = false;
+        for (size_t e = 0; v && e < v->nitems && !has_variable; e++)
+            has_variable = kap_config_getenv(c, kap_arena_printf(c->arena, "%s_%zu", name, e)) != NULL;
+        if (!has_variable)
             v = NULL;
     } else if (p->kind == KAP_PROP_CALL) {
-        v = env_table(c, name, s->given_values[i][k]);
+        v = read_env_table(c, name, s->given_values[i][k]);
     } else if (text) {
-        st = env_value(c, p, text, &v, err);
+        st = parse_env_value(c, p, text, &v, err);
     }
-    if (v == NULL && st == KAP_OK && kap_config_may_be_file(p)) {
+    if (v == NULL && st == KAP_OK && kap_config_accepts_file(p)) {
         name = kap_arena_printf(c->arena, "%s_FILE", name);
-        text = kap_config_env(c, name);
+        text = kap_config_getenv(c, name);
         if (text)
-            st = kap_config_read_secret(c, p, env_scalar(c, KAP_TOML_STRING, text), &v, err);
+            st = kap_config_read_secret(c, p, new_toml_value(c, KAP_TOML_STRING, text), &v, err);
     }
     if (st == KAP_OK && v == NULL)
         return KAP_OK;
@@ -168,54 +168,55 @@ static enum kap_status env_key(struct kap_config *c, struct kap_config_state *s,
         st = kap_config_set(p, kap_config_element_at(s, i), v, c->arena, err);
     if (st != KAP_OK)
         return kap_wrap(err, "environment variable %s", name);
-    s->given_values[i][k] = kap_config_join(c->arena, s->given_values[i][k], v);
-    s->given = true;
+    s->given_values[i][k] = kap_config_merge_tables(c->arena, s->given_values[i][k], v);
+    s->is_given = true;
     return KAP_OK;
 }
 
-static enum kap_status env_element(struct kap_config *c, struct kap_config_state *s, size_t i, const char *prefix,
-                                   struct kap_error *err)
+static enum kap_status apply_env_to_element(struct kap_config *c, struct kap_config_state *s, size_t i,
+                                            const char *prefix, struct kap_error *err)
 {
     for (const struct kap_prop *p = s->def->props; p->kind != KAP_PROP_END; p++)
         if (p->option)
-            KAP_TRY(env_key(c, s, i, p, prefix, err));
+            KAP_TRY(apply_env_to_key(c, s, i, p, prefix, err));
     return KAP_OK;
 }
 
 /* KAPACITOR_INFLUXDB_1_URLS_0 where the file has one [[influxdb]]: there is a second one. */
-static void add_elements_of_environment(struct kap_config *c, struct kap_config_state *s)
+static void add_env_elements(struct kap_config *c, struct kap_config_state *s)
 {
-    const char *section = env_name(c->arena, s->def->name);
-    for (bool more = s->def->many && !s->def->keyed; more && s->n < KAP_CONFIG_MAX_ELEMENTS;) {
+    const char *section = make_env_name(c->arena, s->def->name);
+    for (bool more = s->def->is_repeatable && !s->def->is_keyed; more && s->n < KAP_CONFIG_MAX_ELEMENTS;) {
         const struct kap_str prefix = kap_str(kap_arena_printf(c->arena, "KAPACITOR_%s_%zu_", section, s->n));
         more = false;
         for (const char *const *e = c->env; *e && !more; e++)
             more = kap_str_has_prefix(kap_str(*e), prefix);
         if (more)
-            kap_config_list(c, s, s->n == 0);
+            kap_config_add_listed_element(c, s, s->n == 0);
     }
 }
 
 enum kap_status kap_config_apply_environment(struct kap_config *c, struct kap_error *err)
 {
     for (size_t k = 0; k < c->nstates; k++)
-        add_elements_of_environment(c, &c->states[k]);
+        add_env_elements(c, &c->states[k]);
     for (size_t k = 0; k < c->nstates; k++) {
         struct kap_config_state *s = &c->states[k];
         for (size_t i = 0; i < s->n; i++) {
-            const char *section = env_name(c->arena, s->def->name);
+            const char *section = make_env_name(c->arena, s->def->name);
             const char *prefix = kap_arena_printf(c->arena, "KAPACITOR_%s_", section);
             if (s->def->name[0] == '\0')
                 prefix = "KAPACITOR_";
-            else if (s->def->keyed)
-                prefix = kap_arena_printf(c->arena, "%s%s_", prefix, env_name(c->arena, kap_config_key(s, i)->p));
-            else if (s->def->many)
+            else if (s->def->is_keyed)
+                prefix = kap_arena_printf(c->arena, "%s%s_", prefix,
+                                          make_env_name(c->arena, kap_config_subtable_name(s, i)->p));
+            else if (s->def->is_repeatable)
                 prefix = kap_arena_printf(c->arena, "%s%zu_", prefix, i);
-            if (s->def->many && s->def->env_without_index && s->n == 1)
-                KAP_TRY(env_element(c, s, i, kap_arena_printf(c->arena, "KAPACITOR_%s_", section), err));
-            KAP_TRY(env_element(c, s, i, prefix, err));
+            if (s->def->is_repeatable && s->def->env_without_index && s->n == 1)
+                KAP_TRY(apply_env_to_element(c, s, i, kap_arena_printf(c->arena, "KAPACITOR_%s_", section), err));
+            KAP_TRY(apply_env_to_element(c, s, i, prefix, err));
         }
     }
-    note_unknown(c);
+    note_unknown_variables(c);
     return KAP_OK;
 }

@@ -6,9 +6,9 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
-#define REASON_BYTES ((size_t)200)
-#define BODY_BYTES ((size_t)64 << 20)
-#define NS_A_MS 1000000
+#define MAX_REASON_BYTES ((size_t)200)
+#define MAX_BODY_BYTES ((size_t)64 << 20)
+#define NS_PER_MS 1000000
 
 void kap_input_tls_init(struct kap_input_tls *tls)
 {
@@ -18,27 +18,27 @@ void kap_input_tls_init(struct kap_input_tls *tls)
 
 /* libcurl checks a certificate against the URL's host: the URL gets the name, and the connection goes to the address that
  * was there. */
-static void expect_name(struct kap_input_request *r, const char *url, const struct kap_str *name)
+static void set_tls_server_name(struct kap_input_request *r, const char *url, const struct kap_str *name)
 {
-    char *host = NULL, *port = NULL, *scheme = NULL, *whole = NULL;
+    char *host = NULL, *port = NULL, *scheme = NULL, *new_url = NULL;
     CURLU *u = curl_url();
     if (u && curl_url_set(u, CURLUPART_URL, url, 0) == CURLUE_OK &&
         curl_url_get(u, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK && strcmp(scheme, "https") == 0 &&
         curl_url_get(u, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
         curl_url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
         curl_url_set(u, CURLUPART_HOST, name->p, 0) == CURLUE_OK &&
-        curl_url_get(u, CURLUPART_URL, &whole, 0) == CURLUE_OK) {
+        curl_url_get(u, CURLUPART_URL, &new_url, 0) == CURLUE_OK) {
         KAP_AUTO_FREE char *to = kap_asprintf("%s:%s:%s:%s", name->p, port, host, port);
         KAP_AUTO_FREE char *address = kap_asprintf("%s:%s", host, port);
         r->connect_to = curl_slist_append(NULL, to);
-        kap_http_url(r->easy, kap_str(whole));
+        kap_http_url(r->easy, kap_str(new_url));
         curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to);
-        kap_input_request_header(r, "Host", kap_str(address));
+        kap_input_request_add_header(r, "Host", kap_str(address));
     }
     curl_free(host);
     curl_free(port);
     curl_free(scheme);
-    curl_free(whole);
+    curl_free(new_url);
     curl_url_cleanup(u);
 }
 
@@ -56,11 +56,11 @@ bool kap_input_request_begin(struct kap_input_request *r, const char *url, const
                                               .key_file = tls->key.n ? tls->key.p : NULL,
                                               .skip_verify = tls->insecure_skip_verify });
     if (tls->server_name.n)
-        expect_name(r, url, &tls->server_name);
+        set_tls_server_name(r, url, &tls->server_name);
     return true;
 }
 
-void kap_input_request_header(struct kap_input_request *r, const char *name, struct kap_str value)
+void kap_input_request_add_header(struct kap_input_request *r, const char *name, struct kap_str value)
 {
     if (value.n == 0)
         return;
@@ -69,7 +69,7 @@ void kap_input_request_header(struct kap_input_request *r, const char *name, str
     curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers);
 }
 
-void kap_input_request_login(struct kap_input_request *r, struct kap_str username, struct kap_str password)
+void kap_input_request_set_login(struct kap_input_request *r, struct kap_str username, struct kap_str password)
 {
     if (username.n == 0)
         return;
@@ -77,7 +77,7 @@ void kap_input_request_login(struct kap_input_request *r, struct kap_str usernam
     curl_easy_setopt(r->easy, CURLOPT_PASSWORD, password.p);
 }
 
-void kap_input_request_body(struct kap_input_request *r, const char *method, struct kap_str body)
+void kap_input_request_set_body(struct kap_input_request *r, const char *method, struct kap_str body)
 {
     curl_easy_setopt(r->easy, CURLOPT_POST, 1L);
     curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.n);
@@ -95,7 +95,7 @@ void kap_input_request_end(struct kap_input_request *r)
 
 /* ---- answers in JSON ---- */
 
-static size_t keep(char *p, size_t size, size_t n, void *ctx)
+static size_t on_body_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
     kap_buf_addn(body, p, size * n);
@@ -110,31 +110,31 @@ static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_e
 }
 
 /* {"message": ".."}, nested as at Google and Azure, OAuth's {"error": "..", "error_description": ".."}, or plain text. */
-static struct kap_str reason_of(const json_t *answer, struct kap_str body)
+static struct kap_str find_error_reason(const json_t *response, struct kap_str body)
 {
-    const struct kap_str reasons[] = { kap_json_get_str(answer, "message"),
-                                       kap_json_get_str(json_object_get(answer, "error"), "message"),
-                                       kap_json_get_str(answer, "error_description"),
-                                       kap_json_get_str(answer, "error") };
+    const struct kap_str reasons[] = { kap_json_get_str(response, "message"),
+                                       kap_json_get_str(json_object_get(response, "error"), "message"),
+                                       kap_json_get_str(response, "error_description"),
+                                       kap_json_get_str(response, "error") };
     for (size_t i = 0; i < KAP_COUNT(reasons); i++)
         if (reasons[i].n)
             return reasons[i];
     const struct kap_str text = kap_str_trim(body);
-    const bool is_line = !answer && text.n > 0 && text.p[0] != '<' && !memchr(text.p, '\n', text.n);
-    return kap_strn(text.p, is_line ? KAP_MIN(text.n, REASON_BYTES) : 0);
+    const bool is_line = !response && text.n > 0 && text.p[0] != '<' && !memchr(text.p, '\n', text.n);
+    return kap_strn(text.p, is_line ? KAP_MIN(text.n, MAX_REASON_BYTES) : 0);
 }
 
-static enum kap_status refused(long status, struct kap_str body, struct kap_error *err)
+static enum kap_status fail_with_status(long status, struct kap_str body, struct kap_error *err)
 {
-    json_t *answer = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
-    const struct kap_str why = reason_of(answer, body);
+    json_t *response = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    const struct kap_str why = find_error_reason(response, body);
     const enum kap_status kind = status == 404   ? KAP_ENOTFOUND
                                  : status == 403 ? KAP_ESTATE
                                  : status == 410 ? KAP_ETIMEOUT
                                                  : KAP_EIO;
     const enum kap_status st = why.n ? kap_fail(err, kind, "%.*s (HTTP status %ld)", KAP_STR_ARG(why), status)
                                      : kap_fail(err, kind, "HTTP status %ld", status);
-    json_decref(answer);
+    json_decref(response);
     return st;
 }
 
@@ -142,23 +142,23 @@ enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t time
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err)
 {
     char why[CURL_ERROR_SIZE] = "";
-    ret_body->max = BODY_BYTES;
-    curl_easy_setopt(r->easy, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / NS_A_MS));
+    ret_body->max = MAX_BODY_BYTES;
+    curl_easy_setopt(r->easy, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / NS_PER_MS));
     curl_easy_setopt(r->easy, CURLOPT_ERRORBUFFER, why);
-    curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, on_body_data);
     curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, ret_body);
     const CURLcode code = kap_http_perform(r->easy, cancel);
     *ret_status = 0;
     curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, ret_status);
     kap_input_request_end(r);
-    return code == CURLE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, why));
+    return code == CURLE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, why));
 }
 
-enum kap_status kap_input_request_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
-                                       json_t **ret, struct kap_error *err)
+enum kap_status kap_input_request_send_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
+                                            json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     long status;
     KAP_TRY(kap_input_request_send(r, timeout_ns, cancel, &status, &body, err));
-    return status == 200 ? read_json(kap_buf_str(&body), ret, err) : refused(status, kap_buf_str(&body), err);
+    return status == 200 ? read_json(kap_buf_str(&body), ret, err) : fail_with_status(status, kap_buf_str(&body), err);
 }

@@ -34,19 +34,19 @@ struct kap_input_request {
 /* False: the HTTP client could not be set up. */
 bool kap_input_request_begin(struct kap_input_request *r, const char *url, const struct kap_input_tls *tls);
 /* "NAME: VALUE"; nothing for a value "". All of them before the request is sent. */
-void kap_input_request_header(struct kap_input_request *r, const char *name, struct kap_str value);
-void kap_input_request_login(struct kap_input_request *r, struct kap_str username, struct kap_str password);
+void kap_input_request_add_header(struct kap_input_request *r, const char *name, struct kap_str value);
+void kap_input_request_set_login(struct kap_input_request *r, struct kap_str username, struct kap_str password);
 void kap_input_request_end(struct kap_input_request *r);
 
 /* What it sends with it; GET with nothing unless called. Borrowed until the request is over. */
-void kap_input_request_body(struct kap_input_request *r, const char *method, struct kap_str body);
+void kap_input_request_set_body(struct kap_input_request *r, const char *method, struct kap_str body);
 
 /* Sends it and waits for the answer, at most timeout_ns or until `cancel` (NULL: never). Ends the request. */
 enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err);
 /* The same for an answer in JSON, which is owned. KAP_EIO: its status is not 200, KAP_ENOTFOUND: it is 404,
  * KAP_ESTATE: 403, KAP_ETIMEOUT: 410, what was asked for has expired; with the reason that the answer gives. */
-enum kap_status kap_input_request_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
-                                       json_t **ret, struct kap_error *err);
+enum kap_status kap_input_request_send_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
+                                            json_t **ret, struct kap_error *err);
 
 #endif

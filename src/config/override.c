@@ -8,7 +8,7 @@
 
 /* --- values; types are converted as far as the reference does, with its words where it does not --- */
 
-static const char *kind_of(const json_t *v)
+static const char *go_kind_name(const json_t *v)
 {
     switch (json_typeof(v)) {
     case JSON_OBJECT: return "map";
@@ -23,12 +23,12 @@ static const char *kind_of(const json_t *v)
     return "invalid";
 }
 
-static enum kap_status wrong_kind(const json_t *v, const char *want, struct kap_error *err)
+static enum kap_status fail_wrong_kind(const json_t *v, const char *want, struct kap_error *err)
 {
-    return kap_fail(err, KAP_EINVAL, "wrong kind %s, expected value of kind %s: false", kind_of(v), want);
+    return kap_fail(err, KAP_EINVAL, "wrong kind %s, expected value of kind %s: false", go_kind_name(v), want);
 }
 
-static struct kap_str text_of(const json_t *v, struct kap_arena *arena)
+static struct kap_str copy_string(const json_t *v, struct kap_arena *arena)
 {
     return kap_arena_str(arena, kap_strn(json_string_value(v), json_string_length(v)));
 }
@@ -75,7 +75,7 @@ static struct kap_toml *convert_any(const json_t *v, struct kap_arena *arena, in
         t->kind = KAP_TOML_ARRAY;
         convert_items(t, v, arena, depth + 1);
         break;
-    case JSON_STRING: t->s = text_of(v, arena); break;
+    case JSON_STRING: t->s = copy_string(v, arena); break;
     case JSON_INTEGER:
         t->kind = KAP_TOML_INT;
         t->i = json_integer_value(v);
@@ -103,7 +103,7 @@ static enum kap_status convert_int(const json_t *v, struct kap_toml *t, struct k
     else if (json_is_real(v) && fabs(real) < 9.2e18)
         t->i = (int64_t)real;
     else if (!json_is_string(v))
-        return kap_fail(err, KAP_EINVAL, "cannot convert %s into int", kind_of(v));
+        return kap_fail(err, KAP_EINVAL, "cannot convert %s into int", go_kind_name(v));
     else if (!kap_str_to_i64(kap_str(json_string_value(v)), &t->i))
         return kap_fail(err, KAP_EINVAL, "cannot convert string \"%s\" into int", json_string_value(v));
     return KAP_OK;
@@ -115,37 +115,38 @@ static enum kap_status convert_float(const json_t *v, struct kap_toml *t, struct
     if (json_is_number(v))
         t->f = json_number_value(v);
     else if (!json_is_string(v))
-        return kap_fail(err, KAP_EINVAL, "cannot convert %s into float64", kind_of(v));
+        return kap_fail(err, KAP_EINVAL, "cannot convert %s into float64", go_kind_name(v));
     else if (!kap_str_to_f64(kap_str(json_string_value(v)), &t->f))
         return kap_fail(err, KAP_EINVAL, "cannot convert string \"%s\" into float64", json_string_value(v));
     return KAP_OK;
 }
 
-static enum kap_status convert(const struct kap_prop *p, const json_t *v, struct kap_arena *arena,
-                               struct kap_toml **ret, struct kap_error *err)
+static enum kap_status convert_for_prop(const struct kap_prop *p, const json_t *v, struct kap_arena *arena,
+                                        struct kap_toml **ret, struct kap_error *err)
 {
     struct kap_toml *t = convert_any(v, arena, 0);
     if (t == NULL)
-        return wrong_kind(v, "value", err);
+        return fail_wrong_kind(v, "value", err);
     *ret = t;
     switch (p->kind) {
     case KAP_PROP_BOOL:
-    case KAP_PROP_FLAG: return json_is_boolean(v) ? KAP_OK : wrong_kind(v, "bool", err);
-    case KAP_PROP_STRING: return json_is_string(v) ? KAP_OK : wrong_kind(v, "string", err);
+    case KAP_PROP_FLAG: return json_is_boolean(v) ? KAP_OK : fail_wrong_kind(v, "bool", err);
+    case KAP_PROP_STRING: return json_is_string(v) ? KAP_OK : fail_wrong_kind(v, "string", err);
     case KAP_PROP_STRINGS:
-    case KAP_PROP_STRINGS_ADD: return json_is_array(v) ? KAP_OK : wrong_kind(v, "slice", err);
+    case KAP_PROP_STRINGS_ADD: return json_is_array(v) ? KAP_OK : fail_wrong_kind(v, "slice", err);
     case KAP_PROP_INT: return convert_int(v, t, err);
     case KAP_PROP_FLOAT: return convert_float(v, t, err);
     case KAP_PROP_DURATION:
-        return json_is_string(v) ? KAP_OK : kap_fail(err, KAP_EINVAL, "cannot unmarshal %s into int64", kind_of(v));
-    case KAP_PROP_CALL: return json_is_object(v) ? KAP_OK : wrong_kind(v, "map", err);
+        return json_is_string(v) ? KAP_OK
+                                 : kap_fail(err, KAP_EINVAL, "cannot unmarshal %s into int64", go_kind_name(v));
+    case KAP_PROP_CALL: return json_is_object(v) ? KAP_OK : fail_wrong_kind(v, "map", err);
     default: return KAP_OK;
     }
 }
 
 /* --- elements --- */
 
-static struct kap_str name_of(const struct kap_config_state *s, size_t i)
+static struct kap_str get_element_name(const struct kap_config_state *s, size_t i)
 {
     const char *key = s->def->element_key;
     for (const struct kap_prop *p = s->def->props; key && p->kind != KAP_PROP_END; p++) {
@@ -156,7 +157,8 @@ static struct kap_str name_of(const struct kap_config_state *s, size_t i)
 }
 
 /* Defaults, then all that was given: setters of tables add to what is there, so a change starts over. */
-static enum kap_status rebuild(struct kap_config *c, struct kap_config_state *s, size_t i, struct kap_error *err)
+static enum kap_status rebuild_element(struct kap_config *c, struct kap_config_state *s, size_t i,
+                                       struct kap_error *err)
 {
     void *element = kap_config_element_at(s, i);
     memset(element, 0, s->def->size);
@@ -172,7 +174,7 @@ static enum kap_status rebuild(struct kap_config *c, struct kap_config_state *s,
     return KAP_OK;
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
@@ -186,8 +188,8 @@ static bool has_option(const struct kap_section *def, const char *name)
 }
 
 /* The unknown options: all of them when `def` is NULL. */
-static enum kap_status check_names(const struct kap_config_change *change, const struct kap_section *def,
-                                   struct kap_error *err)
+static enum kap_status check_option_names(const struct kap_config_change *change, const struct kap_section *def,
+                                          struct kap_error *err)
 {
     const json_t *options = change->options;
     const char *key, **unknown = KAP_ARRAY(const char *, json_object_size(options) + 1);
@@ -198,7 +200,7 @@ static enum kap_status check_names(const struct kap_config_change *change, const
         if (def == NULL || !has_option(def, key))
             unknown[n++] = key;
     }
-    qsort(unknown, n, sizeof *unknown, by_text);
+    qsort(unknown, n, sizeof *unknown, compare_strings);
     KAP_AUTO_BUF struct kap_buf names = { 0 };
     for (size_t i = 0; i < n; i++)
         kap_buf_addf(&names, "%s%s", i ? " " : "", unknown[i]);
@@ -211,7 +213,7 @@ static enum kap_status check_names(const struct kap_config_change *change, const
 static enum kap_status change_element(struct kap_config *c, struct kap_config_state *s, size_t i,
                                       const struct kap_config_change *change, struct kap_error *err)
 {
-    const size_t nprops = kap_config_props(s->def);
+    const size_t nprops = kap_config_count_props(s->def);
     const struct kap_toml **given = KAP_ARENA_ARRAY(c->arena, const struct kap_toml *, nprops + 1);
     memcpy(given, s->given_values[i], nprops * sizeof *given);
     s->given_values[i] = given;
@@ -223,40 +225,40 @@ static enum kap_status change_element(struct kap_config *c, struct kap_config_st
             continue;
         if (!change->create && s->def->element_key && strcmp(p->option, s->def->element_key) == 0)
             return kap_fail(err, KAP_EINVAL, "cannot override element key %s", p->option);
-        if (convert(p, v, c->arena, &toml, err) != KAP_OK)
+        if (convert_for_prop(p, v, c->arena, &toml, err) != KAP_OK)
             return kap_wrap(err, "cannot set option %s", p->option);
         given[k] = toml;
     }
-    KAP_TRY(check_names(change, s->def, err));
-    return rebuild(c, s, i, err);
+    KAP_TRY(check_option_names(change, s->def, err));
+    return rebuild_element(c, s, i, err);
 }
 
 /* Without a name all elements are meant. */
-static bool is_meant(const struct kap_config_state *s, size_t i, const struct kap_config_change *change)
+static bool is_target_element(const struct kap_config_state *s, size_t i, const struct kap_config_change *change)
 {
-    return (change->element.n == 0 && !change->create) || kap_str_eq(name_of(s, i), change->element);
+    return (change->element.n == 0 && !change->create) || kap_str_eq(get_element_name(s, i), change->element);
 }
 
-static enum kap_status apply(struct kap_config *c, const struct kap_config_change *change, struct kap_error *err)
+static enum kap_status apply_change(struct kap_config *c, const struct kap_config_change *change, struct kap_error *err)
 {
-    struct kap_config_state *s = kap_config_find(c, change->section);
-    if (s == NULL || !s->def->overridable) {
-        KAP_TRY(check_names(change, NULL, err));
+    struct kap_config_state *s = kap_config_find_section(c, change->section);
+    if (s == NULL || !s->def->is_overridable) {
+        KAP_TRY(check_option_names(change, NULL, err));
         return kap_fail(err, KAP_EINVAL, "unknown section %.*s", KAP_STR_ARG(change->section));
     }
     size_t i = 0;
-    while (i < s->n && !is_meant(s, i, change))
+    while (i < s->n && !is_target_element(s, i, change))
         i++;
     if (change->create && i < s->n)
         return kap_fail(err, KAP_EINVAL, "there is an element \"%.*s\" already", KAP_STR_ARG(change->element));
     if (change->create) {
-        kap_config_list(c, s, false);
+        kap_config_add_listed_element(c, s, false);
     } else if (i == s->n) {
-        return check_names(change, NULL, err); /* nothing can be set there */
+        return check_option_names(change, NULL, err); /* nothing can be set there */
     }
-    s->given = true;
+    s->is_given = true;
     for (const size_t first = i; i < s->n; i++) {
-        if (i != first && !is_meant(s, i, change))
+        if (i != first && !is_target_element(s, i, change))
             continue;
         KAP_TRY(change_element(c, s, i, change, err));
         if (kap_config_check(s->def, kap_config_element_at(s, i), err) != KAP_OK)
@@ -267,7 +269,7 @@ static enum kap_status apply(struct kap_config *c, const struct kap_config_chang
 
 /* --- the whole --- */
 
-static struct kap_config *copy(const struct kap_config *base)
+static struct kap_config *copy_config(const struct kap_config *base)
 {
     struct kap_config *c = KAP_NEW(struct kap_config);
     c->arena = kap_arena_new();
@@ -294,9 +296,9 @@ static struct kap_config *copy(const struct kap_config *base)
 enum kap_status kap_config_override(const struct kap_config *base, const struct kap_config_change *changes, size_t n,
                                     struct kap_config **ret, struct kap_error *err)
 {
-    struct kap_config *c = copy(base);
+    struct kap_config *c = copy_config(base);
     for (size_t i = 0; i < n; i++) {
-        if (apply(c, &changes[i], err) == KAP_OK)
+        if (apply_change(c, &changes[i], err) == KAP_OK)
             continue;
         kap_config_free(c);
         kap_wrap(err, "failed to override configuration %.*s/%.*s", KAP_STR_ARG(changes[i].section),
@@ -307,14 +309,14 @@ enum kap_status kap_config_override(const struct kap_config *base, const struct 
     return KAP_OK;
 }
 
-const struct kap_section *kap_config_overridable(const struct kap_config *c, size_t i)
+const struct kap_section *kap_config_overridable_at(const struct kap_config *c, size_t i)
 {
     const struct kap_section *at = NULL;
     for (size_t rank = 0; rank <= i; rank++) { /* the next name above the last one */
         const struct kap_section *next = NULL;
         for (size_t k = 0; k < c->nstates; k++) {
             const struct kap_section *def = c->states[k].def;
-            if (def->overridable && (at == NULL || strcmp(def->name, at->name) > 0) &&
+            if (def->is_overridable && (at == NULL || strcmp(def->name, at->name) > 0) &&
                 (next == NULL || strcmp(def->name, next->name) < 0))
                 next = def;
         }
@@ -328,12 +330,12 @@ const struct kap_section *kap_config_overridable(const struct kap_config *c, siz
 bool kap_config_element_name(const struct kap_config *c, const char *section, size_t i, struct kap_str *ret_name,
                              size_t *ret_element)
 {
-    const struct kap_config_state *s = kap_config_find(c, kap_str(section));
+    const struct kap_config_state *s = kap_config_find_section(c, kap_str(section));
     for (size_t e = 0; s && e < s->n; e++) {
-        const struct kap_str name = name_of(s, e);
+        const struct kap_str name = get_element_name(s, e);
         size_t rank = 0;
         for (size_t o = 0; o < s->n; o++) {
-            const int order = kap_str_cmp(name_of(s, o), name);
+            const int order = kap_str_cmp(get_element_name(s, o), name);
             rank += order < 0 || (order == 0 && o < e);
         }
         if (rank == i) {

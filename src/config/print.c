@@ -106,14 +106,14 @@ void kap_config_print_key(struct kap_buf *out, const struct kap_prop *p, const v
 }
 
 /* A secret that was read from a file: its path. Of a table, entries of the configuration itself stay beside it. */
-static void print_file(struct kap_buf *out, const struct kap_prop *p, const void *element, const struct kap_toml *given,
-                       struct kap_arena *arena)
+static void print_file_key(struct kap_buf *out, const struct kap_prop *p, const void *element,
+                           const struct kap_toml *given, struct kap_arena *arena)
 {
     struct kap_toml own = *given;
     own.pairs = KAP_ARENA_ARRAY(arena, struct kap_toml_pair, given->npairs + 1);
     own.npairs = 0;
     for (size_t i = 0; i < given->npairs; i++)
-        if (!given->pairs[i].value->hidden)
+        if (!given->pairs[i].value->is_from_secret_file)
             own.pairs[own.npairs++] = given->pairs[i];
     if (own.npairs)
         kap_config_print_key(out, p, element, &own);
@@ -128,17 +128,17 @@ static void print_all(const struct kap_config *c, bool shows_files, struct kap_b
     for (size_t k = 0; k < c->nstates; k++) {
         const struct kap_config_state *s = &c->states[k];
         for (size_t i = 0; i < s->n; i++) {
-            if (s->def->keyed) {
+            if (s->def->is_keyed) {
                 kap_buf_addf(out, "\n[%s.", s->def->name);
-                print_string(out, *kap_config_key(s, i));
+                print_string(out, *kap_config_subtable_name(s, i));
                 kap_buf_adds(out, "]\n");
             } else if (s->def->name[0] != '\0') {
-                kap_buf_addf(out, s->def->many ? "\n[[%s]]\n" : "\n[%s]\n", s->def->name);
+                kap_buf_addf(out, s->def->is_repeatable ? "\n[[%s]]\n" : "\n[%s]\n", s->def->name);
             }
             for (size_t p = 0; s->def->props[p].kind != KAP_PROP_END; p++) {
                 const struct kap_toml *given = s->given_values[i][p];
                 if (shows_files && given && given->file.n)
-                    print_file(out, &s->def->props[p], kap_config_element_at(s, i), given, arena);
+                    print_file_key(out, &s->def->props[p], kap_config_element_at(s, i), given, arena);
                 else
                     kap_config_print_key(out, &s->def->props[p], kap_config_element_at(s, i), given);
             }
@@ -151,15 +151,15 @@ void kap_config_print(const struct kap_config *c, struct kap_buf *out)
     print_all(c, false, out);
 }
 
-void kap_config_print_files(const struct kap_config *c, struct kap_buf *out)
+void kap_config_print_with_paths(const struct kap_config *c, struct kap_buf *out)
 {
     print_all(c, true, out);
 }
 
 /* --- what changed --- */
 
-static bool same_value(const struct kap_prop *p, const struct kap_config_state *a, const struct kap_config_state *b,
-                       size_t i)
+static bool has_same_value(const struct kap_prop *p, const struct kap_config_state *a, const struct kap_config_state *b,
+                           size_t i)
 {
     const size_t k = (size_t)(p - a->def->props);
     KAP_AUTO_BUF struct kap_buf x = { 0 }, y = { 0 };
@@ -168,18 +168,18 @@ static bool same_value(const struct kap_prop *p, const struct kap_config_state *
     return kap_str_eq(kap_buf_str(&x), kap_buf_str(&y));
 }
 
-void kap_config_differences(const struct kap_config *a, const struct kap_config *b,
-                            void (*fn)(void *ctx, const char *section, const char *key), void *ctx)
+void kap_config_each_difference(const struct kap_config *a, const struct kap_config *b,
+                                void (*fn)(void *ctx, const char *section, const char *key), void *ctx)
 {
     for (size_t k = 0; k < a->nstates; k++) {
         const struct kap_config_state *s = &a->states[k], *t = &b->states[k];
-        if (s->def->overridable)
+        if (s->def->is_overridable)
             continue;
         if (s->n != t->n)
             fn(ctx, s->def->name, "");
         for (size_t i = 0; i < KAP_MIN(s->n, t->n); i++)
             for (const struct kap_prop *p = s->def->props; p->kind != KAP_PROP_END; p++)
-                if (p->option && !same_value(p, s, t, i))
+                if (p->option && !has_same_value(p, s, t, i))
                     fn(ctx, s->def->name, p->option);
     }
 }
@@ -187,38 +187,41 @@ void kap_config_differences(const struct kap_config *a, const struct kap_config 
 /* --- JSON --- */
 
 /* For people, or as it is. */
-enum view { HIDE, REVEAL };
+enum redaction { HIDE, REVEAL };
 
-static void show_text(struct kap_json *j, enum view view, struct kap_str text)
+static void show_text(struct kap_json *j, enum redaction redaction, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    if (view == HIDE)
-        kap_config_hide(text, &shown);
-    kap_json_str(j, view == HIDE ? kap_buf_str(&shown) : text);
+    if (redaction == HIDE)
+        kap_config_redact_url(text, &shown);
+    kap_json_str(j, redaction == HIDE ? kap_buf_str(&shown) : text);
 }
 
-static void show_toml(struct kap_json *j, enum view view, const struct kap_prop *p, const struct kap_toml *v)
+static void show_toml(struct kap_json *j, enum redaction redaction, const struct kap_prop *p, const struct kap_toml *v)
 {
     switch (v->kind) {
     case KAP_TOML_STRING:
-    case KAP_TOML_TIME: show_text(j, view, v->hidden && view == HIDE ? KAP_STR("") : v->s); break;
+    case KAP_TOML_TIME:
+        show_text(j, redaction, v->is_from_secret_file && redaction == HIDE ? KAP_STR("") : v->s);
+        break;
     case KAP_TOML_INT: kap_json_i64(j, v->i); break;
     case KAP_TOML_FLOAT: kap_json_f64(j, v->f); break;
     case KAP_TOML_BOOL: kap_json_bool(j, v->b); break;
     case KAP_TOML_ARRAY:
         kap_json_array(j);
         for (size_t i = 0; i < v->nitems; i++)
-            show_toml(j, view, p, v->items[i]);
+            show_toml(j, redaction, p, v->items[i]);
         kap_json_array_end(j);
         break;
     case KAP_TOML_TABLE:
         kap_json_object(j);
         for (size_t i = 0; i < v->npairs; i++) {
             kap_json_keyn(j, v->pairs[i].key);
-            if (view == HIDE && !v->pairs[i].value->hidden && kap_config_hides_entry(p, v->pairs[i].key))
+            if (redaction == HIDE && !v->pairs[i].value->is_from_secret_file &&
+                kap_config_is_secret_header(p, v->pairs[i].key))
                 kap_json_cstr(j, KAP_CONFIG_HIDDEN);
             else
-                show_toml(j, view, p, v->pairs[i].value);
+                show_toml(j, redaction, p, v->pairs[i].value);
         }
         kap_json_object_end(j);
         break;
@@ -226,7 +229,7 @@ static void show_toml(struct kap_json *j, enum view view, const struct kap_prop 
 }
 
 /* null: it was not set. */
-static void show_strings(struct kap_json *j, enum view view, const struct kap_strings *list)
+static void show_strings(struct kap_json *j, enum redaction redaction, const struct kap_strings *list)
 {
     if (list->v == NULL) {
         kap_json_null(j);
@@ -234,12 +237,12 @@ static void show_strings(struct kap_json *j, enum view view, const struct kap_st
     }
     kap_json_array(j);
     for (size_t i = 0; i < list->n; i++)
-        show_text(j, view, list->v[i]);
+        show_text(j, redaction, list->v[i]);
     kap_json_array_end(j);
 }
 
 /* Was a secret set? Nothing else is shown. */
-static bool is_set(const struct kap_prop *p, const void *at, const struct kap_toml *given)
+static bool is_secret_set(const struct kap_prop *p, const void *at, const struct kap_toml *given)
 {
     switch (p->kind) {
     case KAP_PROP_STRING: return ((const struct kap_str *)at)->n > 0;
@@ -249,19 +252,19 @@ static bool is_set(const struct kap_prop *p, const void *at, const struct kap_to
     }
 }
 
-static void show_key(struct kap_json *j, enum view view, const struct kap_prop *p, const void *element,
+static void show_key(struct kap_json *j, enum redaction redaction, const struct kap_prop *p, const void *element,
                      const struct kap_toml *given)
 {
     const void *at = (const char *)element + p->offset;
     kap_json_key(j, p->option);
     if (p->secret) {
-        kap_json_bool(j, is_set(p, at, given));
+        kap_json_bool(j, is_secret_set(p, at, given));
         return;
     }
     switch (p->kind) {
     case KAP_PROP_INT: kap_json_i64(j, *(const int64_t *)at); break;
     case KAP_PROP_FLOAT: kap_json_f64(j, *(const double *)at); break;
-    case KAP_PROP_STRING: show_text(j, view, *(const struct kap_str *)at); break;
+    case KAP_PROP_STRING: show_text(j, redaction, *(const struct kap_str *)at); break;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG: kap_json_bool(j, *(const bool *)at); break;
     case KAP_PROP_DURATION: {
@@ -271,17 +274,17 @@ static void show_key(struct kap_json *j, enum view view, const struct kap_prop *
         break;
     }
     case KAP_PROP_STRINGS:
-    case KAP_PROP_STRINGS_ADD: show_strings(j, view, at); break;
+    case KAP_PROP_STRINGS_ADD: show_strings(j, redaction, at); break;
     default:
         if (given)
-            show_toml(j, view, p, given);
+            show_toml(j, redaction, p, given);
         else
             kap_json_null(j);
         break;
     }
 }
 
-static bool show_element(const struct kap_config *c, enum view view, const char *section, size_t element,
+static bool show_element(const struct kap_config *c, enum redaction redaction, const char *section, size_t element,
                          struct kap_json *options, struct kap_json *redacted)
 {
     const struct kap_config_state *s = NULL;
@@ -295,7 +298,7 @@ static bool show_element(const struct kap_config *c, enum view view, const char 
     for (size_t p = 0; s->def->props[p].kind != KAP_PROP_END; p++) {
         if (s->def->props[p].option == NULL)
             continue;
-        show_key(options, view, &s->def->props[p], kap_config_element_at(s, element), s->given_values[element][p]);
+        show_key(options, redaction, &s->def->props[p], kap_config_element_at(s, element), s->given_values[element][p]);
         if (redacted && s->def->props[p].secret)
             kap_json_cstr(redacted, s->def->props[p].option);
     }

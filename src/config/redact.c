@@ -20,38 +20,38 @@ static bool is_credential(struct kap_str name)
 }
 
 /* "?a=b&token=secret" */
-static void add_query(struct kap_buf *out, struct kap_str s)
+static void add_redacted_query(struct kap_buf *out, struct kap_str s)
 {
     while (s.n && s.p[0] != '#') {
-        size_t n = 1, name = 1;
+        size_t n = 1, name_end = 1;
         while (n < s.n && s.p[n] != '&' && s.p[n] != '#' && s.p[n] != ' ')
             n++;
-        while (name < n && s.p[name] != '=')
-            name++;
-        const bool hide = name + 1 < n && is_credential(kap_strn(s.p + 1, name - 1));
-        kap_buf_addn(out, s.p, hide ? name + 1 : n);
+        while (name_end < n && s.p[name_end] != '=')
+            name_end++;
+        const bool hide = name_end + 1 < n && is_credential(kap_strn(s.p + 1, name_end - 1));
+        kap_buf_addn(out, s.p, hide ? name_end + 1 : n);
         kap_buf_adds(out, hide ? KAP_CONFIG_HIDDEN : "");
         s = kap_strn(s.p + n, s.n - n);
     }
     kap_buf_add(out, s);
 }
 
-void kap_config_hide(struct kap_str value, struct kap_buf *out)
+void kap_config_redact_url(struct kap_str value, struct kap_buf *out)
 {
     const struct kap_url url = kap_url_split_leniently(value);
     if (!url.has_scheme) {
         kap_buf_add(out, value);
         return;
     }
-    const char *end = value.p + value.n, *mark = memchr(url.rest.p, '?', url.rest.n); /* also in a fragment */
-    const char *query = mark ? mark : end;
+    const char *end = value.p + value.n, *question_mark = memchr(url.rest.p, '?', url.rest.n); /* also in a fragment */
+    const char *query = question_mark ? question_mark : end;
     kap_buf_addn(out, value.p, (size_t)((url.has_password ? url.password.p : url.address.p) - value.p));
     kap_buf_adds(out, url.has_password ? KAP_CONFIG_HIDDEN "@" : "");
     kap_buf_addn(out, url.address.p, (size_t)(query - url.address.p));
-    add_query(out, kap_strn(query, (size_t)(end - query)));
+    add_redacted_query(out, kap_strn(query, (size_t)(end - query)));
 }
 
-bool kap_config_hides_entry(const struct kap_prop *table, struct kap_str name)
+bool kap_config_is_secret_header(const struct kap_prop *table, struct kap_str name)
 {
     return table->option && strcasestr(table->option, "headers") && is_credential(name);
 }

@@ -4,45 +4,45 @@
 #include "base/text.h"
 #include "config/internal.h"
 
-#define SUFFIX "-file"
+#define FILE_KEY_SUFFIX "-file"
 
 enum { MAX_SECRET_BYTES = 64 << 10 };
 
-bool kap_config_may_be_file(const struct kap_prop *p)
+bool kap_config_accepts_file(const struct kap_prop *p)
 {
     return p->from_file || (p->secret && p->kind != KAP_PROP_CALL);
 }
 
-const struct kap_prop *kap_config_secret_of(const struct kap_section *def, struct kap_str key)
+const struct kap_prop *kap_config_find_file_prop(const struct kap_section *def, struct kap_str key)
 {
-    if (!kap_str_has_suffix(key, KAP_STR(SUFFIX)))
+    if (!kap_str_has_suffix(key, KAP_STR(FILE_KEY_SUFFIX)))
         return NULL;
-    const struct kap_str name = kap_strn(key.p, key.n - strlen(SUFFIX));
+    const struct kap_str name = kap_strn(key.p, key.n - strlen(FILE_KEY_SUFFIX));
     for (const struct kap_prop *p = def->props; p->kind != KAP_PROP_END; p++)
-        if (kap_config_may_be_file(p) && p->option && kap_str_is(name, p->option))
+        if (kap_config_accepts_file(p) && p->option && kap_str_is(name, p->option))
             return p;
     return NULL;
 }
 
 /* systemd hands credentials to a service in a folder that it names. */
-static const char *place_of(const struct kap_config *c, struct kap_str path)
+static const char *resolve_secret_path(const struct kap_config *c, struct kap_str path)
 {
-    const char *folder = path.n > 0 && path.p[0] != '/' ? kap_config_env(c, "CREDENTIALS_DIRECTORY") : NULL;
+    const char *folder = path.n > 0 && path.p[0] != '/' ? kap_config_getenv(c, "CREDENTIALS_DIRECTORY") : NULL;
     return kap_arena_printf(c->arena, "%s%s%.*s", folder ? folder : "", folder ? "/" : "", KAP_STR_ARG(path));
 }
 
-static struct kap_toml *value_of(struct kap_arena *arena, struct kap_str text, const struct kap_toml *place)
+static struct kap_toml *new_secret_value(struct kap_arena *arena, struct kap_str text, const struct kap_toml *origin)
 {
     struct kap_toml *v = KAP_ARENA_NEW(arena, struct kap_toml);
     *v = (struct kap_toml){
-        .kind = KAP_TOML_STRING, .line = place->line, .column = place->column, .s = text, .hidden = true
+        .kind = KAP_TOML_STRING, .line = origin->line, .column = origin->column, .s = text, .is_from_secret_file = true
     };
     return v;
 }
 
-static struct kap_toml *lines_of(struct kap_arena *arena, const struct kap_toml *text)
+static struct kap_toml *split_lines(struct kap_arena *arena, const struct kap_toml *text)
 {
-    struct kap_toml *list = value_of(arena, KAP_STR(""), text);
+    struct kap_toml *list = new_secret_value(arena, KAP_STR(""), text);
     struct kap_str left = text->s;
     list->kind = KAP_TOML_ARRAY;
     list->items = KAP_ARENA_ARRAY(arena, struct kap_toml *, text->s.n + 1);
@@ -51,17 +51,17 @@ static struct kap_toml *lines_of(struct kap_arena *arena, const struct kap_toml 
         const size_t n = end ? (size_t)(end - left.p) : left.n;
         const struct kap_str line = kap_strn(left.p, n && left.p[n - 1] == '\r' ? n - 1 : n);
         if (line.n > 0)
-            list->items[list->nitems++] = value_of(arena, kap_arena_str(arena, line), text);
+            list->items[list->nitems++] = new_secret_value(arena, kap_arena_str(arena, line), text);
         left = kap_strn(left.p + KAP_MIN(n + 1, left.n), left.n - KAP_MIN(n + 1, left.n));
     }
     return list;
 }
 
-static enum kap_status table_of(struct kap_arena *arena, const struct kap_toml *text, struct kap_toml **ret,
-                                struct kap_error *err)
+static enum kap_status parse_table(struct kap_arena *arena, const struct kap_toml *text, struct kap_toml **ret,
+                                   struct kap_error *err)
 {
-    const struct kap_toml *lines = lines_of(arena, text);
-    struct kap_toml *table = value_of(arena, KAP_STR(""), text);
+    const struct kap_toml *lines = split_lines(arena, text);
+    struct kap_toml *table = new_secret_value(arena, KAP_STR(""), text);
     table->kind = KAP_TOML_TABLE;
     table->pairs = KAP_ARENA_ARRAY(arena, struct kap_toml_pair, lines->nitems + 1);
     for (size_t i = 0; i < lines->nitems; i++) {
@@ -74,14 +74,14 @@ static enum kap_status table_of(struct kap_arena *arena, const struct kap_toml *
         table->pairs[table->npairs++] = (struct kap_toml_pair){ .key = kap_arena_str(arena, name),
                                                                 .line = text->line,
                                                                 .column = text->column,
-                                                                .value = value_of(arena, kap_arena_str(arena, value),
-                                                                                  text) };
+                                                                .value = new_secret_value(
+                                                                    arena, kap_arena_str(arena, value), text) };
     }
     *ret = table;
     return KAP_OK;
 }
 
-struct kap_toml *kap_config_join(struct kap_arena *arena, const struct kap_toml *a, struct kap_toml *b)
+struct kap_toml *kap_config_merge_tables(struct kap_arena *arena, const struct kap_toml *a, struct kap_toml *b)
 {
     if (!a || a->kind != KAP_TOML_TABLE || b->kind != KAP_TOML_TABLE)
         return b;
@@ -103,7 +103,7 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
 {
     if (path->kind != KAP_TOML_STRING || path->s.n == 0)
         return kap_fail(err, KAP_EINVAL, "must be the path of a file");
-    const char *name = place_of(c, path->s);
+    const char *name = resolve_secret_path(c, path->s);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (kap_data_read_file(name, MAX_SECRET_BYTES, &text, err) != KAP_OK)
         return KAP_EINVAL;
@@ -111,11 +111,11 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
     while (text.n > 0 &&
            (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r')) /* as editors and `echo` end a file */
         text.n--;
-    *ret = value_of(c->arena, kap_arena_str(c->arena, kap_buf_str(&text)), path);
+    *ret = new_secret_value(c->arena, kap_arena_str(c->arena, kap_buf_str(&text)), path);
     if (p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD)
-        *ret = lines_of(c->arena, *ret);
+        *ret = split_lines(c->arena, *ret);
     if (p->kind == KAP_PROP_CALL)
-        KAP_TRY(table_of(c->arena, *ret, ret, err));
+        KAP_TRY(parse_table(c->arena, *ret, ret, err));
     (*ret)->file = kap_str(name);
     return KAP_OK;
 }

@@ -3,12 +3,12 @@
 #include "base/duration.h"
 #include "config/section.h"
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_config_audit *)config = (struct kap_config_audit){ .age_ns = 366 * 24 * KAP_HOUR };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_config_audit *c = config;
     return c->age_ns < 0 ? kap_fail(err, KAP_EINVAL, "age must not be negative") : KAP_OK;
@@ -24,7 +24,7 @@ const struct kap_section kap_audit_section = {
     .doc = "The records of who changed what.",
     .page = "operation/security.md#audit",
     .size = sizeof(struct kap_config_audit),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .check = check,
+    .check = check_section,
 };

@@ -2,14 +2,14 @@
 #include "base/size.h"
 #include "config/section.h"
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_config_backtest *)config = (struct kap_config_backtest){ .enabled = true,
                                                                           .low_priority = true,
                                                                           .cache_size = KAP_STR("1g") };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_config_backtest *c = config;
     uint64_t bytes;
@@ -33,7 +33,7 @@ const struct kap_section kap_backtest_section = {
     .doc = "What rules would have sent on past data.",
     .page = "guides/backtest.md",
     .size = sizeof(struct kap_config_backtest),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .check = check,
+    .check = check_section,
 };

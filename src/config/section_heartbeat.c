@@ -4,7 +4,7 @@
 #include "base/url.h"
 #include "config/section.h"
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_config_heartbeat *)config = (struct kap_config_heartbeat){ .url = KAP_STR(""),
                                                                             .method = KAP_STR("GET"),
@@ -20,7 +20,7 @@ static enum kap_status add_header(void *config, struct kap_arena *arena, const s
     return kap_config_add_pair(&((struct kap_config_heartbeat *)config)->headers, arena, args, nargs, false, err);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_config_heartbeat *c = config;
     struct kap_url url;
@@ -60,7 +60,7 @@ const struct kap_section kap_heartbeat_section = {
     .doc = "A regular request to a service that raises an alarm when it stays away.",
     .page = "operation/monitoring.md#heartbeat",
     .size = sizeof(struct kap_config_heartbeat),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .check = check,
+    .check = check_section,
 };

@@ -8,9 +8,9 @@
 
 #include <ctype.h>
 
-static struct kap_str local_influxdb[] = { { "http://localhost:8086", 21 } };
+static struct kap_str default_urls[] = { { "http://localhost:8086", 21 } };
 static struct kap_str autogen[] = { { "autogen", 7 } };
-static struct kap_config_pair own_database[] = {
+static struct kap_config_pair default_exclusions[] = {
     { .key = { "_kapacitor", 10 }, .value = { "", 0 }, .values = { autogen, 1 } }
 };
 
@@ -19,7 +19,7 @@ static void influxdb_init(void *config)
     *(struct kap_config_influxdb *)config = (struct kap_config_influxdb){
         .enabled = true,
         .name = KAP_STR("default"),
-        .urls = { local_influxdb, 1 },
+        .urls = { default_urls, 1 },
         .username = KAP_STR(""),
         .password = KAP_STR(""),
         .token = KAP_STR(""),
@@ -31,7 +31,7 @@ static void influxdb_init(void *config)
         .subscription_protocol = KAP_STR("http"),
         .subscription_mode = KAP_STR("cluster"),
         .subscription_path = KAP_STR(""),
-        .excluded_subscriptions = { own_database, 1, 1 },
+        .excluded_subscriptions = { default_exclusions, 1, 1 },
         .kapacitor_hostname = KAP_STR(""),
         .udp_bind = KAP_STR(""),
         .udp_buffer = 1000,
@@ -41,21 +41,21 @@ static void influxdb_init(void *config)
         .queue_max_age_ns = 7 * 24 * KAP_HOUR,
     };
 }
-static enum kap_status set_subscriptions(void *config, struct kap_arena *arena, const struct kap_arg *args,
-                                         size_t nargs, struct kap_error *err)
+static enum kap_status add_subscription(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                        struct kap_error *err)
 {
     return kap_config_add_pair(&((struct kap_config_influxdb *)config)->subscriptions, arena, args, nargs, true, err);
 }
-static enum kap_status set_excluded(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                                    struct kap_error *err)
+static enum kap_status add_exclusion(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                     struct kap_error *err)
 {
     struct kap_config_pairs *pairs = &((struct kap_config_influxdb *)config)->excluded_subscriptions;
-    if (pairs->v == own_database)
+    if (pairs->v == default_exclusions)
         *pairs = (struct kap_config_pairs){ 0 };
     return kap_config_add_pair(pairs, arena, args, nargs, true, err);
 }
 /* Letters of any alphabet, digits, '.', '-' and '_'. */
-static bool is_cluster_name(struct kap_str s)
+static bool is_valid_name(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
         const unsigned char c = (unsigned char)s.p[i];
@@ -65,7 +65,7 @@ static bool is_cluster_name(struct kap_str s)
     return true;
 }
 
-static bool one_of(struct kap_str s, const char *const *words)
+static bool is_one_of(struct kap_str s, const char *const *words)
 {
     while (*words && !kap_str_is(s, *words))
         words++;
@@ -76,11 +76,11 @@ static enum kap_status check_influxdb(const void *config, struct kap_error *err)
 {
     static const char *const protocols[] = { "http", "https", "udp", "", NULL };
     static const char *const modes[] = { "cluster", "server", NULL };
-    static const char *const packings[] = { "gzip", "none", "", NULL };
+    static const char *const compressions[] = { "gzip", "none", "", NULL };
     const struct kap_config_influxdb *c = config;
     if (c->name.n == 0)
         return kap_fail(err, KAP_EINVAL, "influxdb cluster must be given a name");
-    if (!is_cluster_name(c->name))
+    if (!is_valid_name(c->name))
         return kap_fail(err, KAP_EINVAL,
                         "influxdb cluster name must contain only numbers, letters or '.', '-', and '_' characters");
     if (c->urls.n == 0)
@@ -90,13 +90,13 @@ static enum kap_status check_influxdb(const void *config, struct kap_error *err)
             return kap_fail(err, KAP_EINVAL,
                             "Unsupported protocol scheme: %.*s, your address must start with http:// or https://",
                             KAP_STR_ARG(c->urls.v[i]));
-    if (!one_of(c->subscription_protocol, protocols))
+    if (!is_one_of(c->subscription_protocol, protocols))
         return kap_fail(err, KAP_EINVAL,
                         "invalid subscription protocol, must be one of 'udp', 'http' or 'https', got \"%.*s\"",
                         KAP_STR_ARG(c->subscription_protocol));
-    if (!one_of(c->subscription_mode, modes))
+    if (!is_one_of(c->subscription_mode, modes))
         return kap_fail(err, KAP_EINVAL, "unknown subscription mode \"%.*s\"", KAP_STR_ARG(c->subscription_mode));
-    if (!one_of(c->compression, packings))
+    if (!is_one_of(c->compression, compressions))
         return kap_fail(err, KAP_EINVAL, "Invalid compression, must be one of 'gzip' or 'none', got %.*s",
                         KAP_STR_ARG(c->compression));
     uint64_t bytes;
@@ -139,9 +139,9 @@ static const struct kap_prop influxdb_props[] = {
     INFLUXDB(STRING, subscription_mode, "subscription-mode",
              "\"cluster\": one member manages the subscriptions of all. \"server\": each member manages its own."),
     INFLUXDB(STRING, subscription_path, "subscription-path", "Prefix of the path in the URL of subscriptions."),
-    TABLE("subscriptions", set_subscriptions,
+    TABLE("subscriptions", add_subscription,
           "Databases and retention policies to subscribe to: { telegraf = [\"autogen\"] }. Default: all."),
-    TABLE("excluded-subscriptions", set_excluded,
+    TABLE("excluded-subscriptions", add_exclusion,
           "Databases and retention policies not to subscribe to. Default: { _kapacitor = [\"autogen\"] }."),
     INFLUXDB(STRING, kapacitor_hostname, "kapacitor-hostname",
              "Host to which InfluxDB sends data. Default: advertise-address of [http], then hostname."),
@@ -167,10 +167,10 @@ const struct kap_section kap_influxdb_section = {
     .size = sizeof(struct kap_config_influxdb),
     .init = influxdb_init,
     .props = influxdb_props,
-    .many = true,
+    .is_repeatable = true,
     .has_default = true,
     .element_key = "name",
-    .overridable = true,
+    .is_overridable = true,
     .check = check_influxdb,
 };
 

@@ -4,9 +4,9 @@
 #include "base/size.h"
 #include "config/section.h"
 
-#define LEAST_BYTES (1u << 20)
+#define MIN_LOG_BYTES (1u << 20)
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_config_input *)config = (struct kap_config_input){ .size = KAP_STR("1g"), .age_ns = 24 * KAP_HOUR };
 }
@@ -18,11 +18,11 @@ uint64_t kap_config_input_bytes(const struct kap_config_input *c)
     return bytes;
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_config_input *c = config;
     uint64_t bytes;
-    if (!kap_size_parse(c->size, &bytes) || (bytes && bytes < LEAST_BYTES))
+    if (!kap_size_parse(c->size, &bytes) || (bytes && bytes < MIN_LOG_BYTES))
         return kap_fail(
             err, KAP_EINVAL,
             "size must be \"0\", or a whole number with a unit and at least \"1m\", such as \"1g\", got \"%.*s\"",
@@ -42,7 +42,7 @@ const struct kap_section kap_input_section = {
     .doc = "The input log: received points on disk, for restarts, backtests and backfilling.",
     .page = "reference/data-dir.md#the-input-log",
     .size = sizeof(struct kap_config_input),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .check = check,
+    .check = check_section,
 };

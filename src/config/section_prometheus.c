@@ -5,7 +5,7 @@
 #include "config/section.h"
 #include "lang/pipeline/prometheus_store.h"
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     *(struct kap_prometheus_store *)config = (struct kap_prometheus_store){
@@ -35,7 +35,7 @@ static enum kap_status set_entry(struct kap_strings *table, struct kap_arena *ar
     while (i < table->n && !kap_str_eq(table->v[i], entry.v->key))
         i += 2;
     for (; table->n < i + 2; table->n++)
-        table->v = KAP_ARENA_ROOM(arena, table->v, table->n);
+        table->v = KAP_ARENA_GROW(arena, table->v, table->n);
     table->v[i] = entry.v->key;
     table->v[i + 1] = entry.v->value;
     return KAP_OK;
@@ -53,7 +53,7 @@ static enum kap_status set_label(void *config, struct kap_arena *arena, const st
     return set_entry(&((struct kap_prometheus_store *)config)->external_labels, arena, args, nargs, err);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_prometheus_store *c = config;
     struct kap_url url;
@@ -112,9 +112,9 @@ const struct kap_section kap_prometheus_section = {
         "on all members.",
     .page = "nodes/queryProm.md",
     .size = sizeof(struct kap_prometheus_store),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .many = true,
+    .is_repeatable = true,
     .element_key = "name",
-    .check = check,
+    .check = check_section,
 };

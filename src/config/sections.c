@@ -100,14 +100,15 @@ static const struct kap_prop http_props[] = {
 /* "https://host:port", "host" or "*". */
 static enum kap_status check_origin(struct kap_str origin, struct kap_error *err)
 {
-    bool good = origin.n > 0 && (origin.n == 1 || !memchr(origin.p, '*', origin.n));
+    bool is_valid = origin.n > 0 && (origin.n == 1 || !memchr(origin.p, '*', origin.n));
     for (size_t i = 0; i < origin.n; i++)
-        good = good && (unsigned char)origin.p[i] > ' ' && !strchr("\"'<>@,;?#", origin.p[i]);
-    return good ? KAP_OK
-                : kap_fail(
-                      err, KAP_EINVAL,
-                      "allowed-origins: \"%.*s\" is no origin, write \"https://host\" or \"http://host:port\" for each",
-                      KAP_STR_ARG(origin));
+        is_valid = is_valid && (unsigned char)origin.p[i] > ' ' && !strchr("\"'<>@,;?#", origin.p[i]);
+    return is_valid
+               ? KAP_OK
+               : kap_fail(
+                     err, KAP_EINVAL,
+                     "allowed-origins: \"%.*s\" is no origin, write \"https://host\" or \"http://host:port\" for each",
+                     KAP_STR_ARG(origin));
 }
 
 static enum kap_status check_proxies(const struct kap_config_http *c, struct kap_error *err)
@@ -602,20 +603,20 @@ static const struct kap_section override_section = { .name = "config-override",
 /* --- tables of keys that users choose --- */
 
 enum kap_status kap_config_add_pair(struct kap_config_pairs *pairs, struct kap_arena *arena, const struct kap_arg *args,
-                                    size_t nargs, bool lists, struct kap_error *err)
+                                    size_t nargs, bool has_lists, struct kap_error *err)
 {
     if (nargs != 2 || args[0].kind != KAP_ARG_VALUE || args[0].value.type != KAP_STRING)
         return kap_fail(err, KAP_EINVAL, "must be a table");
     struct kap_config_pair pair = { .key = args[0].value.s, .value = KAP_STR("") };
-    if (lists && args[1].kind == KAP_ARG_LIST) {
+    if (has_lists && args[1].kind == KAP_ARG_LIST) {
         pair.values.v = KAP_ARENA_ARRAY(arena, struct kap_str, args[1].nlist);
         for (; pair.values.n < args[1].nlist; pair.values.n++)
             pair.values.v[pair.values.n] = args[1].list[pair.values.n].value.s;
-    } else if (!lists && args[1].kind == KAP_ARG_VALUE && args[1].value.type == KAP_STRING) {
+    } else if (!has_lists && args[1].kind == KAP_ARG_VALUE && args[1].value.type == KAP_STRING) {
         pair.value = args[1].value.s;
     } else {
         return kap_fail(err, KAP_EINVAL, "'%.*s' must be a %s", KAP_STR_ARG(pair.key),
-                        lists ? "list of strings" : "string");
+                        has_lists ? "list of strings" : "string");
     }
     for (size_t i = 0; i < pairs->n; i++) {
         if (kap_str_eq(pairs->v[i].key, pair.key)) {
@@ -662,7 +663,7 @@ static const struct kap_section udp_section = {
     .size = sizeof(struct kap_config_udp),
     .init = udp_init,
     .props = udp_props,
-    .many = true,
+    .is_repeatable = true,
 };
 
 const struct kap_section *const kap_config_sections[] = {

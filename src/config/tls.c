@@ -27,10 +27,10 @@ static const struct {
 };
 
 /* 12 or 13; 0: neither. "1.2", "TLS1.2", "tls1.2". */
-static int version_of(struct kap_str name, int otherwise)
+static int parse_version(struct kap_str name, int fallback)
 {
     if (name.n == 0)
-        return otherwise;
+        return fallback;
     if (name.n > 3 && strncasecmp(name.p, "tls", 3) == 0)
         name = kap_strn(name.p + 3, name.n - 3);
     return kap_str_is(name, "1.2") ? 12 : kap_str_is(name, "1.3") ? 13 : 0;
@@ -38,17 +38,17 @@ static int version_of(struct kap_str name, int otherwise)
 
 static enum kap_status add_versions(const struct kap_config_tls *tls, struct kap_buf *out, struct kap_error *err)
 {
-    const int least = version_of(tls->min_version, 12), most = version_of(tls->max_version, 13);
-    if (least == 0)
+    const int lowest = parse_version(tls->min_version, 12), highest = parse_version(tls->max_version, 13);
+    if (lowest == 0)
         return kap_fail(err, KAP_EINVAL, "min-version must be 1.2 or 1.3, not \"%.*s\"", KAP_STR_ARG(tls->min_version));
-    if (most == 0)
+    if (highest == 0)
         return kap_fail(err, KAP_EINVAL, "max-version must be 1.2 or 1.3, not \"%.*s\"", KAP_STR_ARG(tls->max_version));
-    if (least > most)
+    if (lowest > highest)
         return kap_fail(err, KAP_EINVAL, "min-version is higher than max-version");
     kap_buf_adds(out, "NORMAL:-VERS-ALL");
-    if (most == 13)
+    if (highest == 13)
         kap_buf_adds(out, ":+VERS-TLS1.3");
-    if (least == 12)
+    if (lowest == 12)
         kap_buf_adds(out, ":+VERS-TLS1.2");
     return KAP_OK;
 }

@@ -40,7 +40,8 @@ static enum kap_status read_path(struct toml_reader *r, struct path *path)
     }
 }
 
-static enum kap_status fail_twice(struct toml_reader *r, const struct toml_key *key, const struct kap_toml *first)
+static enum kap_status fail_duplicate_key(struct toml_reader *r, const struct toml_key *key,
+                                          const struct kap_toml *first)
 {
     return TOML_FAIL_AT(r, key->line, key->column, "'%.*s' is defined twice, first in line %d", KAP_STR_ARG(key->name),
                         first->line);
@@ -56,20 +57,20 @@ static struct kap_toml *new_table(struct toml_reader *r, const struct toml_key *
 
 /* The table that all names of a path but the last one lead to, from `table` on; those that are missing are made. `header`:
  * the path is a section's, for which an array of tables stands for its last element. */
-static enum kap_status walk(struct toml_reader *r, const struct path *path, bool header, struct kap_toml *table,
-                            struct kap_toml **ret)
+static enum kap_status find_parent_table(struct toml_reader *r, const struct path *path, bool is_header,
+                                         struct kap_toml *table, struct kap_toml **ret)
 {
     for (size_t i = 0; i + 1 < path->n; i++) {
         const struct toml_key *key = &path->keys[i];
         struct kap_toml *next = kap_toml_get(table, key->name);
         if (next == NULL) {
             next = new_table(r, key);
-            next->defined = !header;
+            next->is_defined = !is_header;
             toml_add_pair(r->arena, table, key, next);
         }
-        if (header && next->of_tables)
+        if (is_header && next->is_table_array)
             next = next->items[next->nitems - 1];
-        if (next->kind != KAP_TOML_TABLE || next->closed)
+        if (next->kind != KAP_TOML_TABLE || next->is_closed)
             return TOML_FAIL_AT(r, key->line, key->column, "'%.*s' is a complete value since line %d",
                                 KAP_STR_ARG(key->name), next->line);
         table = next;
@@ -90,10 +91,10 @@ static enum kap_status read_pair(struct toml_reader *r, struct kap_toml *table)
         return TOML_EXPECTED(r, "'=' after the key '%.*s'", KAP_STR_ARG(last->name));
     r->p++;
     toml_skip_blanks(r);
-    KAP_TRY(walk(r, &path, false, table, &table));
+    KAP_TRY(find_parent_table(r, &path, false, table, &table));
     const struct kap_toml *first = kap_toml_get(table, last->name);
     if (first != NULL)
-        return fail_twice(r, last, first);
+        return fail_duplicate_key(r, last, first);
     struct kap_toml *value;
     KAP_TRY(read_value(r, &value));
     toml_add_pair(r->arena, table, last, value);
@@ -103,7 +104,7 @@ static enum kap_status read_pair(struct toml_reader *r, struct kap_toml *table)
 static enum kap_status read_array(struct toml_reader *r, struct kap_toml *array)
 {
     array->kind = KAP_TOML_ARRAY;
-    array->closed = true;
+    array->is_closed = true;
     do {
         r->p++;
         KAP_TRY(toml_skip_space(r));
@@ -123,7 +124,7 @@ static enum kap_status read_array(struct toml_reader *r, struct kap_toml *array)
 /* Closes an inline table and the tables that its dotted keys opened. */
 static void close_table(struct kap_toml *table)
 {
-    table->closed = true;
+    table->is_closed = true;
     for (size_t i = 0; i < table->npairs; i++) {
         if (table->pairs[i].value->kind == KAP_TOML_TABLE)
             close_table(table->pairs[i].value);
@@ -168,19 +169,19 @@ static enum kap_status read_value(struct toml_reader *r, struct kap_toml **ret)
 /* --- headers: *current is the table that the keys below go into --- */
 
 /* [[name]]: one more element. */
-static enum kap_status open_element(struct toml_reader *r, struct kap_toml *parent, const struct toml_key *key,
-                                    struct kap_toml **current)
+static enum kap_status open_array_element(struct toml_reader *r, struct kap_toml *parent, const struct toml_key *key,
+                                          struct kap_toml **current)
 {
     struct kap_toml *array = kap_toml_get(parent, key->name);
     if (array == NULL) {
         array = toml_new(r, KAP_TOML_ARRAY);
-        array->of_tables = true;
+        array->is_table_array = true;
         toml_add_pair(r->arena, parent, key, array);
-    } else if (!array->of_tables) {
-        return fail_twice(r, key, array);
+    } else if (!array->is_table_array) {
+        return fail_duplicate_key(r, key, array);
     }
     *current = new_table(r, key);
-    (*current)->defined = true;
+    (*current)->is_defined = true;
     toml_add_item(r->arena, array, *current);
     return KAP_OK;
 }
@@ -193,20 +194,20 @@ static enum kap_status open_table(struct toml_reader *r, struct kap_toml *parent
     if (table == NULL) {
         table = new_table(r, key);
         toml_add_pair(r->arena, parent, key, table);
-    } else if (table->kind != KAP_TOML_TABLE || table->closed || table->defined) {
-        return fail_twice(r, key, table);
+    } else if (table->kind != KAP_TOML_TABLE || table->is_closed || table->is_defined) {
+        return fail_duplicate_key(r, key, table);
     }
     table->line = key->line; /* [a.b] may have made it */
     table->column = key->column;
-    table->defined = true;
+    table->is_defined = true;
     *current = table;
     return KAP_OK;
 }
 
 static enum kap_status read_header(struct toml_reader *r, struct kap_toml *root, struct kap_toml **current)
 {
-    const bool element = toml_looking_at(r, "[[");
-    const char *closing = element ? "]]" : "]";
+    const bool is_array_element = toml_looking_at(r, "[[");
+    const char *closing = is_array_element ? "]]" : "]";
     struct path path;
     r->p += strlen(closing);
     KAP_TRY(read_path(r, &path));
@@ -214,15 +215,15 @@ static enum kap_status read_header(struct toml_reader *r, struct kap_toml *root,
         return TOML_EXPECTED(r, "'%s' after the name of a section", closing);
     r->p += strlen(closing);
     struct kap_toml *parent;
-    KAP_TRY(walk(r, &path, true, root, &parent));
+    KAP_TRY(find_parent_table(r, &path, true, root, &parent));
     const struct toml_key *last = &path.keys[path.n - 1];
-    return element ? open_element(r, parent, last, current) : open_table(r, parent, last, current);
+    return is_array_element ? open_array_element(r, parent, last, current) : open_table(r, parent, last, current);
 }
 
 enum kap_status kap_toml_parse(struct kap_str text, const char *name, struct kap_arena *arena, struct kap_toml **ret,
                                struct kap_error *err)
 {
-    const char *start = text.p + kap_utf8_mark(text);
+    const char *start = text.p + kap_utf8_bom_length(text);
     struct toml_reader r = {
         .p = start, .end = text.p + text.n, .line_start = start, .line = 1, .name = name, .arena = arena, .err = err
     };
@@ -234,7 +235,7 @@ enum kap_status kap_toml_parse(struct kap_str text, const char *name, struct kap
         KAP_TRY(*r.p == '[' ? read_header(&r, root, &current) : read_pair(&r, current));
         toml_skip_blanks(&r);
         KAP_TRY(toml_skip_comment(&r));
-        if (r.p < r.end && !toml_newline(&r))
+        if (r.p < r.end && !toml_skip_newline(&r))
             return TOML_EXPECTED(&r, "the end of the line");
     }
     *ret = root;

@@ -36,17 +36,17 @@ struct kap_toml {
     int64_t i;
     double f;
     bool b;
-    bool hidden;             /* it was read from a file of secrets, */
-    struct kap_str file;     /* this one */
-    struct kap_toml **items; /* ARRAY, in order */
+    bool is_from_secret_file; /* it was read from a file of secrets, */
+    struct kap_str file;      /* this one */
+    struct kap_toml **items;  /* ARRAY, in order */
     size_t nitems;
-    bool of_tables;              /* ARRAY written as [[name]] */
+    bool is_table_array;         /* ARRAY written as [[name]] */
     struct kap_toml_pair *pairs; /* TABLE, in order of appearance */
     size_t npairs;
     uint32_t *slots; /* of a table with many: hash table of places in `pairs`, from 1; NULL: none */
     size_t nslots;
-    bool closed;  /* TABLE written inline, or ARRAY as a value: may not be extended */
-    bool defined; /* TABLE that had its own [header] or was opened by dotted keys */
+    bool is_closed;  /* TABLE written inline, or ARRAY as a value: may not be extended */
+    bool is_defined; /* TABLE that had its own [header] or was opened by dotted keys */
 };
 
 /* `name` is what messages call the text: the file's path. */

@@ -31,7 +31,7 @@ static bool at_line_end(const struct toml_reader *r)
     return toml_peek(r) == '\n' || toml_looking_at(r, "\r\n");
 }
 
-bool toml_newline(struct toml_reader *r)
+bool toml_skip_newline(struct toml_reader *r)
 {
     if (!at_line_end(r))
         return false;
@@ -61,7 +61,7 @@ enum kap_status toml_skip_space(struct toml_reader *r)
     do {
         toml_skip_blanks(r);
         KAP_TRY(toml_skip_comment(r));
-    } while (toml_newline(r));
+    } while (toml_skip_newline(r));
     return KAP_OK;
 }
 
@@ -74,7 +74,7 @@ void toml_fail_at(struct toml_reader *r, int line, int column, const char *fmt, 
     kap_wrap(r->err, "%s:%d:%d", r->name, line, column);
 }
 
-static void name_what_is_here(const struct toml_reader *r, struct kap_buf *out)
+static void describe_next_char(const struct toml_reader *r, struct kap_buf *out)
 {
     uint32_t rune = 0;
     const size_t n = kap_utf8_decode(r->p, (size_t)(r->end - r->p), &rune);
@@ -99,6 +99,6 @@ void toml_expected(struct toml_reader *r, const char *fmt, ...)
     kap_buf_vaddf(&text, fmt, ap);
     va_end(ap);
     kap_buf_adds(&text, ", got ");
-    name_what_is_here(r, &text);
+    describe_next_char(r, &text);
     toml_fail_at(r, r->line, toml_column(r), "expected %s", text.p);
 }

@@ -19,7 +19,7 @@ int toml_column(const struct toml_reader *r);
 char toml_peek(const struct toml_reader *r); /* '\0' at the end */
 bool toml_looking_at(const struct toml_reader *r, const char *s);
 void toml_skip_blanks(struct toml_reader *r);
-bool toml_newline(struct toml_reader *r); /* steps over a line end; false: there is none here */
+bool toml_skip_newline(struct toml_reader *r); /* steps over a line end; false: there is none here */
 enum kap_status toml_skip_comment(struct toml_reader *r);
 /* Blanks, comments and line ends, as they may stand inside arrays and between statements. */
 enum kap_status toml_skip_space(struct toml_reader *r);
@@ -48,7 +48,7 @@ static inline bool toml_is_bare(char c) /* of keys without quotes */
 /* --- toml_string.c, toml_scalar.c --- */
 
 /* At a quote. `multi`: three of them begin a text of several lines. */
-enum kap_status toml_read_string(struct toml_reader *r, bool multi, struct kap_str *ret);
+enum kap_status toml_read_string(struct toml_reader *r, bool multiline, struct kap_str *ret);
 /* A number, a boolean, a date or a time: sets the kind of v and its value. */
 enum kap_status toml_read_scalar(struct toml_reader *r, struct kap_toml *v);
 

@@ -8,13 +8,13 @@
 
 /* --- numbers --- */
 
-static size_t sign_of(struct kap_str s)
+static size_t sign_length(struct kap_str s)
 {
     return s.n > 0 && (s.p[0] == '+' || s.p[0] == '-');
 }
 
 /* Where the digits end that begin at i. */
-static size_t past_digits(struct kap_str s, size_t i)
+static size_t skip_digits(struct kap_str s, size_t i)
 {
     while (i < s.n && toml_is_digit(s.p[i]))
         i++;
@@ -22,9 +22,9 @@ static size_t past_digits(struct kap_str s, size_t i)
 }
 
 /* Where the digits of a whole number end; 0: there are none. */
-static size_t past_whole(struct kap_str s)
+static size_t integer_length(struct kap_str s)
 {
-    const size_t from = sign_of(s), end = past_digits(s, from);
+    const size_t from = sign_length(s), end = skip_digits(s, from);
     return end == from ? 0 : end;
 }
 
@@ -58,22 +58,22 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
 {
     if (s.n > 1 && s.p[0] == '0' && (s.p[1] == 'x' || s.p[1] == 'o' || s.p[1] == 'b'))
         return parse_radix(s, ret);
-    return s.n > 0 && past_whole(s) == s.n && kap_str_to_i64(s, ret);
+    return s.n > 0 && integer_length(s) == s.n && kap_str_to_i64(s, ret);
 }
 
 static bool is_float(struct kap_str s)
 {
-    const size_t whole = past_whole(s);
+    const size_t whole = integer_length(s);
     size_t i = whole;
     if (i < s.n && s.p[i] == '.') {
         const size_t from = i + 1;
-        i = past_digits(s, from);
+        i = skip_digits(s, from);
         if (i == from)
             return false;
     }
     if (i < s.n && (s.p[i] | 0x20) == 'e') {
-        const size_t from = i + 1 + sign_of(kap_strn(s.p + i + 1, s.n - i - 1));
-        i = past_digits(s, from);
+        const size_t from = i + 1 + sign_length(kap_strn(s.p + i + 1, s.n - i - 1));
+        i = skip_digits(s, from);
         if (i == from)
             return false;
     }
@@ -82,7 +82,7 @@ static bool is_float(struct kap_str s)
 
 static bool parse_float(struct kap_str s, double *ret)
 {
-    const struct kap_str name = kap_strn(s.p + sign_of(s), s.n - sign_of(s));
+    const struct kap_str name = kap_strn(s.p + sign_length(s), s.n - sign_length(s));
     if (kap_str_is(name, "inf") || kap_str_is(name, "nan") || is_float(s))
         return kap_str_to_f64(s, ret);
     return false;
@@ -90,7 +90,7 @@ static bool parse_float(struct kap_str s, double *ret)
 
 /* --- dates and times: only their form matters, as no key wants one --- */
 
-static bool two_digits(struct kap_str s, size_t i, int low, int high)
+static bool has_two_digits(struct kap_str s, size_t i, int low, int high)
 {
     if (i + 2 > s.n || !toml_is_digit(s.p[i]) || !toml_is_digit(s.p[i + 1]))
         return false;
@@ -101,26 +101,26 @@ static bool two_digits(struct kap_str s, size_t i, int low, int high)
 /* The length of HH:MM:SS[.digits]; 0: it is none. */
 static size_t clock_length(struct kap_str s)
 {
-    if (!two_digits(s, 0, 0, 23) || s.n < 8 || s.p[2] != ':' || !two_digits(s, 3, 0, 59) || s.p[5] != ':' ||
-        !two_digits(s, 6, 0, 60))
+    if (!has_two_digits(s, 0, 0, 23) || s.n < 8 || s.p[2] != ':' || !has_two_digits(s, 3, 0, 59) || s.p[5] != ':' ||
+        !has_two_digits(s, 6, 0, 60))
         return 0;
     if (s.n == 8 || s.p[8] != '.')
         return 8;
-    const size_t end = past_digits(s, 9);
+    const size_t end = skip_digits(s, 9);
     return end == 9 ? 0 : end;
 }
 
 static bool begins_with_date(struct kap_str s)
 {
-    return s.n >= 10 && past_digits(s, 0) == 4 && s.p[4] == '-' && two_digits(s, 5, 1, 12) && s.p[7] == '-' &&
-           two_digits(s, 8, 1, 31);
+    return s.n >= 10 && skip_digits(s, 0) == 4 && s.p[4] == '-' && has_two_digits(s, 5, 1, 12) && s.p[7] == '-' &&
+           has_two_digits(s, 8, 1, 31);
 }
 
 static bool is_zone(struct kap_str s)
 {
     if (s.n <= 1)
         return s.n == 0 || (s.p[0] | 0x20) == 'z';
-    return s.n == 6 && sign_of(s) && two_digits(s, 1, 0, 23) && s.p[3] == ':' && two_digits(s, 4, 0, 59);
+    return s.n == 6 && sign_length(s) && has_two_digits(s, 1, 0, 23) && s.p[3] == ':' && has_two_digits(s, 4, 0, 59);
 }
 
 static bool is_time(struct kap_str s)
@@ -149,7 +149,7 @@ static bool is_boolean_word(struct kap_str s) /* as YAML and other languages wri
 static bool is_misspelt_number(struct kap_str s)
 {
     size_t points = 0;
-    for (size_t i = sign_of(s); i < s.n; i++) {
+    for (size_t i = sign_length(s); i < s.n; i++) {
         if (!toml_is_digit(s.p[i]) && s.p[i] != '_' && s.p[i] != '.')
             return false;
         points += s.p[i] == '.';
@@ -157,13 +157,13 @@ static bool is_misspelt_number(struct kap_str s)
     return points < 2;
 }
 
-static enum kap_status fail(struct toml_reader *r, int column, struct kap_str s)
+static enum kap_status fail_invalid_value(struct toml_reader *r, int column, struct kap_str s)
 {
     int64_t i;
     const char *advice = "a string needs quotes";
     if (is_boolean_word(s))
         advice = "booleans are written true and false";
-    else if (past_whole(s) == s.n && !kap_str_to_i64(s, &i))
+    else if (integer_length(s) == s.n && !kap_str_to_i64(s, &i))
         advice = "it has more than 64 bits";
     else if (is_misspelt_number(s))
         advice = "numbers are written as 1200, -5 or 0.5";
@@ -193,20 +193,20 @@ enum kap_status toml_read_scalar(struct toml_reader *r, struct kap_toml *v)
     }
     const struct kap_str s = kap_strn(start, (size_t)(r->p - start));
     KAP_AUTO_BUF struct kap_buf digits = { 0 };
-    const bool is_sound = strip_underscores(s, &digits);
+    const bool has_valid_underscores = strip_underscores(s, &digits);
     const struct kap_str number = kap_buf_str(&digits);
     if (kap_str_is(s, "true") || kap_str_is(s, "false")) {
         v->kind = KAP_TOML_BOOL;
         v->b = s.p[0] == 't';
-    } else if (is_sound && parse_integer(number, &v->i)) {
+    } else if (has_valid_underscores && parse_integer(number, &v->i)) {
         v->kind = KAP_TOML_INT;
-    } else if (is_sound && parse_float(number, &v->f)) {
+    } else if (has_valid_underscores && parse_float(number, &v->f)) {
         v->kind = KAP_TOML_FLOAT;
     } else if (is_time(s)) {
         v->kind = KAP_TOML_TIME;
         v->s = kap_arena_str(r->arena, s);
     } else {
-        return fail(r, column, s);
+        return fail_invalid_value(r, column, s);
     }
     return KAP_OK;
 }

@@ -5,7 +5,7 @@
 
 static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
 {
-    static const char letters[] = "btnfr\"\\", meant[] = "\b\t\n\f\r\"\\";
+    static const char letters[] = "btnfr\"\\", values[] = "\b\t\n\f\r\"\\";
     const int line = r->line, column = toml_column(r);
     r->p++;
     const char c = toml_peek(r);
@@ -16,7 +16,7 @@ static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
                             "unknown escape; a backslash is written '\\\\', or use a 'literal' string");
     r->p++;
     if (letter) {
-        kap_buf_addc(b, meant[letter - letters]);
+        kap_buf_addc(b, values[letter - letters]);
         return KAP_OK;
     }
     uint32_t rune = 0;
@@ -35,22 +35,22 @@ static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
 }
 
 /* A backslash at the end of a line in a """ string takes the line end and the white space after it away. */
-static bool line_continues(struct toml_reader *r)
+static bool skip_line_continuation(struct toml_reader *r)
 {
     struct toml_reader after = *r;
     after.p++;
     toml_skip_blanks(&after);
-    if (!toml_newline(&after))
+    if (!toml_skip_newline(&after))
         return false;
     do
         toml_skip_blanks(&after);
-    while (toml_newline(&after));
+    while (toml_skip_newline(&after));
     *r = after;
     return true;
 }
 
 /* Up to two quotes may stand before the closing three. */
-static bool closes_multiline(struct toml_reader *r, char quote, struct kap_buf *b)
+static bool read_closing_quotes(struct toml_reader *r, char quote, struct kap_buf *b)
 {
     size_t n = 0;
     while (r->p + n < r->end && r->p[n] == quote)
@@ -64,12 +64,12 @@ static bool closes_multiline(struct toml_reader *r, char quote, struct kap_buf *
 }
 
 /* One character of a string, or an escape. */
-static enum kap_status read_char(struct toml_reader *r, char quote, bool multi, struct kap_buf *b)
+static enum kap_status read_char(struct toml_reader *r, char quote, bool multiline, struct kap_buf *b)
 {
     if (quote == '"' && *r->p == '\\')
-        return multi && line_continues(r) ? KAP_OK : read_escape(r, b);
+        return multiline && skip_line_continuation(r) ? KAP_OK : read_escape(r, b);
     const char *start = r->p;
-    if (!multi || !toml_newline(r)) {
+    if (!multiline || !toml_skip_newline(r)) {
         uint32_t rune;
         const size_t n = kap_utf8_decode(r->p, (size_t)(r->end - r->p), &rune);
         if (toml_is_control(*r->p))
@@ -82,21 +82,21 @@ static enum kap_status read_char(struct toml_reader *r, char quote, bool multi, 
     return KAP_OK;
 }
 
-enum kap_status toml_read_string(struct toml_reader *r, bool multi, struct kap_str *ret)
+enum kap_status toml_read_string(struct toml_reader *r, bool multiline, struct kap_str *ret)
 {
     const int line = r->line, column = toml_column(r);
     const char quote = *r->p;
-    multi = multi && toml_looking_at(r, quote == '"' ? "\"\"\"" : "'''");
-    r->p += multi ? 3 : 1;
-    if (multi)
-        toml_newline(r);
+    multiline = multiline && toml_looking_at(r, quote == '"' ? "\"\"\"" : "'''");
+    r->p += multiline ? 3 : 1;
+    if (multiline)
+        toml_skip_newline(r);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    while (multi ? !closes_multiline(r, quote, &b) : toml_peek(r) != quote) {
-        if (r->p == r->end || (!multi && (*r->p == '\n' || toml_looking_at(r, "\r\n"))))
+    while (multiline ? !read_closing_quotes(r, quote, &b) : toml_peek(r) != quote) {
+        if (r->p == r->end || (!multiline && (*r->p == '\n' || toml_looking_at(r, "\r\n"))))
             return TOML_FAIL_AT(r, line, column, "string is not closed");
-        KAP_TRY(read_char(r, quote, multi, &b));
+        KAP_TRY(read_char(r, quote, multiline, &b));
     }
-    r->p += !multi;
+    r->p += !multiline;
     *ret = kap_arena_str(r->arena, kap_buf_str(&b));
     return KAP_OK;
 }

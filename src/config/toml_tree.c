@@ -28,16 +28,16 @@ struct kap_toml *toml_new(const struct toml_reader *r, enum kap_toml_kind kind)
 
 void toml_add_item(struct kap_arena *arena, struct kap_toml *array, struct kap_toml *item)
 {
-    array->items = KAP_ARENA_ROOM(arena, array->items, array->nitems);
+    array->items = KAP_ARENA_GROW(arena, array->items, array->nitems);
     array->items[array->nitems++] = item;
 }
 
 /* --- tables: those with more keys than this have a hash table --- */
 
-enum { FEW_PAIRS = 16 };
+enum { MAX_UNINDEXED_PAIRS = 16 };
 
 /* Where a key is in the hash table, or would be. */
-static uint32_t *slot_of(const struct kap_toml *table, struct kap_str key)
+static uint32_t *find_slot(const struct kap_toml *table, struct kap_str key)
 {
     size_t i = kap_str_hash(key) & (table->nslots - 1);
     while (table->slots[i] && !kap_str_eq(table->pairs[table->slots[i] - 1].key, key))
@@ -50,8 +50,8 @@ struct kap_toml *kap_toml_get(const struct kap_toml *table, struct kap_str key)
     if (table->kind != KAP_TOML_TABLE)
         return NULL;
     if (table->slots) {
-        const uint32_t place = *slot_of(table, key);
-        return place ? table->pairs[place - 1].value : NULL;
+        const uint32_t slot = *find_slot(table, key);
+        return slot ? table->pairs[slot - 1].value : NULL;
     }
     for (size_t i = 0; i < table->npairs; i++) {
         if (kap_str_eq(table->pairs[i].key, key))
@@ -62,17 +62,17 @@ struct kap_toml *kap_toml_get(const struct kap_toml *table, struct kap_str key)
 
 void toml_add_pair(struct kap_arena *arena, struct kap_toml *table, const struct toml_key *key, struct kap_toml *value)
 {
-    table->pairs = KAP_ARENA_ROOM(arena, table->pairs, table->npairs);
+    table->pairs = KAP_ARENA_GROW(arena, table->pairs, table->npairs);
     table->pairs[table->npairs++] = (struct kap_toml_pair){
         .key = key->name, .line = key->line, .column = key->column, .value = value
     };
-    if (table->npairs <= FEW_PAIRS)
+    if (table->npairs <= MAX_UNINDEXED_PAIRS)
         return;
-    const bool is_full = table->npairs * 2 > table->nslots;
-    if (is_full) {
-        table->nslots = KAP_MAX(table->nslots * 2, (size_t)4 * FEW_PAIRS);
+    const bool must_grow = table->npairs * 2 > table->nslots;
+    if (must_grow) {
+        table->nslots = KAP_MAX(table->nslots * 2, (size_t)4 * MAX_UNINDEXED_PAIRS);
         table->slots = KAP_ARENA_ARRAY(arena, uint32_t, table->nslots);
     }
-    for (size_t i = is_full ? 0 : table->npairs - 1; i < table->npairs; i++)
-        *slot_of(table, table->pairs[i].key) = (uint32_t)i + 1;
+    for (size_t i = must_grow ? 0 : table->npairs - 1; i < table->npairs; i++)
+        *find_slot(table, table->pairs[i].key) = (uint32_t)i + 1;
 }

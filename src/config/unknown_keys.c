@@ -5,14 +5,14 @@
 #include "config/internal.h"
 
 /* Sections of stock files that this server does not have yet; their keys are not looked at. */
-static const char *const known_sections[] = {
+static const char *const upstream_sections[] = {
     "alerta",     "azure",    "bigpanda",   "consul",    "discord",    "dns",    "ec2",      "fluxtask",  "gce",
     "hipchat",    "kafka",    "kubernetes", "marathon",  "mqtt",       "nerve",  "opsgenie", "opsgenie2", "pagerduty",
     "pagerduty2", "pushover", "sensu",      "serverset", "servicenow", "slack",  "smtp",     "snmptrap",  "swarm",
     "talk",       "teams",    "telegram",   "triton",    "victorops",  "zenoss",
 };
 
-void kap_config_note(struct kap_config *c, enum kap_log_level level, const char *fmt, ...)
+void kap_config_add_note(struct kap_config *c, enum kap_log_level level, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
@@ -24,7 +24,7 @@ void kap_config_note(struct kap_config *c, enum kap_log_level level, const char 
                                                       .text = kap_arena_str(c->arena, kap_buf_str(&b)) };
 }
 
-const char *kap_config_key_place(const struct kap_config *c, const struct kap_section *def, struct kap_str key)
+const char *kap_config_describe_key(const struct kap_config *c, const struct kap_section *def, struct kap_str key)
 {
     if (def->name[0] == '\0')
         return kap_arena_printf(c->arena, "'%.*s'", KAP_STR_ARG(key));
@@ -49,8 +49,8 @@ static bool is_outdated(const struct kap_section *def, struct kap_str key)
     return false;
 }
 
-void kap_config_unknown_key(struct kap_config *c, const struct kap_section *def, const struct kap_toml_pair *pair,
-                            bool off)
+void kap_config_note_unknown_key(struct kap_config *c, const struct kap_section *def, const struct kap_toml_pair *pair,
+                                 bool is_disabled)
 {
     if (is_outdated(def, pair->key))
         return;
@@ -61,19 +61,20 @@ void kap_config_unknown_key(struct kap_config *c, const struct kap_section *def,
             names[n++] = p->option;
     }
     const int closest = kap_closest(kap_arena_printf(c->arena, "%.*s", KAP_STR_ARG(pair->key)), names, n);
-    kap_config_note(c, off ? KAP_LOG_INFO : KAP_LOG_WARN, "%s:%d:%d: unknown key %s%s%s%s", c->path, pair->line,
-                    pair->column, kap_config_key_place(c, def, pair->key), closest >= 0 ? ", did you mean '" : "",
-                    closest >= 0 ? names[closest] : "", closest >= 0 ? "'?" : "");
+    kap_config_add_note(c, is_disabled ? KAP_LOG_INFO : KAP_LOG_WARN, "%s:%d:%d: unknown key %s%s%s%s", c->path,
+                        pair->line, pair->column, kap_config_describe_key(c, def, pair->key),
+                        closest >= 0 ? ", did you mean '" : "", closest >= 0 ? names[closest] : "",
+                        closest >= 0 ? "'?" : "");
 }
 
-bool kap_config_switched_off(const struct kap_toml *v)
+bool kap_config_is_table_disabled(const struct kap_toml *v)
 {
     const struct kap_toml *enabled = kap_toml_get(v, KAP_STR("enabled"));
     return enabled && enabled->kind == KAP_TOML_BOOL && !enabled->b;
 }
 
 /* The stock server's own file writes [static.labels] where it means [static-discovery.labels]. */
-static bool is_misplaced_labels(struct kap_config *c, const struct kap_toml_pair *pair)
+static bool handle_static_labels(struct kap_config *c, const struct kap_toml_pair *pair)
 {
     const struct kap_toml *labels = kap_toml_get(pair->value, KAP_STR("labels"));
     if (!kap_str_is(pair->key, "static") || labels == NULL || pair->value->npairs != 1)
@@ -81,10 +82,11 @@ static bool is_misplaced_labels(struct kap_config *c, const struct kap_toml_pair
     size_t n;
     (void)kap_config_elements(c, "static-discovery", &n);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_config_state *s = kap_config_find(c, KAP_STR("static-discovery"));
+        const struct kap_config_state *s = kap_config_find_section(c, KAP_STR("static-discovery"));
         if (kap_config_is_on(s->def, kap_config_element_at(s, i), "enabled")) {
-            kap_config_note(c, KAP_LOG_INFO, "%s:%d:%d: [static.labels] has no effect: write [static-discovery.labels]",
-                            c->path, labels->line, labels->column);
+            kap_config_add_note(c, KAP_LOG_INFO,
+                                "%s:%d:%d: [static.labels] has no effect: write [static-discovery.labels]", c->path,
+                                labels->line, labels->column);
             break;
         }
     }
@@ -92,42 +94,42 @@ static bool is_misplaced_labels(struct kap_config *c, const struct kap_toml_pair
 }
 
 /* A section that there is no description of: known and not built, or a mistake. */
-void kap_config_unknown_section(struct kap_config *c, const struct kap_toml_pair *pair)
+void kap_config_note_unknown_section(struct kap_config *c, const struct kap_toml_pair *pair)
 {
     const char *name = kap_arena_printf(c->arena, "%.*s", KAP_STR_ARG(pair->key));
-    for (size_t i = 0; i < KAP_COUNT(known_sections); i++) {
-        if (strcmp(name, known_sections[i]) != 0)
+    for (size_t i = 0; i < KAP_COUNT(upstream_sections); i++) {
+        if (strcmp(name, upstream_sections[i]) != 0)
             continue;
-        bool off = pair->value->kind == KAP_TOML_TABLE &&
-                   (kap_config_switched_off(pair->value) || pair->value->npairs == 0);
+        bool is_disabled = pair->value->kind == KAP_TOML_TABLE &&
+                           (kap_config_is_table_disabled(pair->value) || pair->value->npairs == 0);
         for (size_t k = 0; k < pair->value->nitems; k++)
-            off = (k == 0 || off) && kap_config_switched_off(pair->value->items[k]);
-        if (!off)
-            kap_config_note(c, KAP_LOG_WARN, "%s:%d:%d: section [%s] is not supported and has no effect", c->path,
-                            pair->line, pair->column, name);
+            is_disabled = (k == 0 || is_disabled) && kap_config_is_table_disabled(pair->value->items[k]);
+        if (!is_disabled)
+            kap_config_add_note(c, KAP_LOG_WARN, "%s:%d:%d: section [%s] is not supported and has no effect", c->path,
+                                pair->line, pair->column, name);
         return;
     }
-    if (is_misplaced_labels(c, pair))
+    if (handle_static_labels(c, pair))
         return;
     const char *names[128];
     size_t n = 0;
     for (size_t i = 0; i < c->nstates && n < KAP_COUNT(names); i++)
         names[n++] = c->states[i].def->name;
-    for (size_t i = 0; i < KAP_COUNT(known_sections) && n < KAP_COUNT(names); i++)
-        names[n++] = known_sections[i];
+    for (size_t i = 0; i < KAP_COUNT(upstream_sections) && n < KAP_COUNT(names); i++)
+        names[n++] = upstream_sections[i];
     const int closest = kap_closest(name, names, n);
-    kap_config_note(c, KAP_LOG_WARN, "%s:%d:%d: unknown section [%s]%s%s%s", c->path, pair->line, pair->column, name,
-                    closest >= 0 ? ", did you mean [" : "", closest >= 0 ? names[closest] : "",
-                    closest >= 0 ? "]?" : "");
+    kap_config_add_note(c, KAP_LOG_WARN, "%s:%d:%d: unknown section [%s]%s%s%s", c->path, pair->line, pair->column,
+                        name, closest >= 0 ? ", did you mean [" : "", closest >= 0 ? names[closest] : "",
+                        closest >= 0 ? "]?" : "");
 }
 
-void kap_config_look_at_hostname(struct kap_config *c)
+void kap_config_note_bad_hostname(struct kap_config *c)
 {
     const struct kap_config_root *root = kap_config_section(c, "");
     const struct kap_str name = root->hostname;
     if (name.n &&
         (memchr(name.p, '/', name.n) || memchr(name.p, ' ', name.n) || kap_address_split_optional(name).has_port))
-        kap_config_note(
+        kap_config_add_note(
             c, KAP_LOG_WARN,
             "hostname \"%.*s\" is no name by which others reach this server: write it without scheme and port",
             KAP_STR_ARG(root->hostname));

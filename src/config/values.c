@@ -4,7 +4,7 @@
 #include "config/internal.h"
 #include "lang/pipeline/bind.h"
 
-static enum kap_status wrong_type(const struct kap_toml *v, const char *want, struct kap_error *err)
+static enum kap_status fail_wrong_type(const struct kap_toml *v, const char *want, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "must be %s, got %s", want, kap_toml_kind_name(v->kind));
 }
@@ -19,7 +19,7 @@ static enum kap_status set_strings(const struct kap_prop *p, struct kap_strings 
         return KAP_OK;
     }
     if (v->kind != KAP_TOML_ARRAY)
-        return wrong_type(v, "a list of strings", err);
+        return fail_wrong_type(v, "a list of strings", err);
     struct kap_str *strings = KAP_ARENA_ARRAY(arena, struct kap_str, v->nitems + 1);
     for (size_t i = 0; i < v->nitems; i++) {
         if (v->items[i]->kind != KAP_TOML_STRING)
@@ -38,7 +38,7 @@ static enum kap_status set_duration(int64_t *ret, const struct kap_toml *v, stru
         return KAP_OK;
     }
     if (v->kind != KAP_TOML_STRING)
-        return wrong_type(v, "a duration like \"10s\"", err);
+        return fail_wrong_type(v, "a duration like \"10s\"", err);
     if (v->s.n == 0)
         return KAP_OK;
     if (kap_duration_parse_go(v->s, ret, NULL) != KAP_OK)
@@ -48,8 +48,8 @@ static enum kap_status set_duration(int64_t *ret, const struct kap_toml *v, stru
 }
 
 /* A TOML value as the argument of a property's own function. */
-static enum kap_status to_arg(const struct kap_prop *p, const struct kap_toml *v, struct kap_arena *arena,
-                              struct kap_arg *ret, struct kap_error *err)
+static enum kap_status convert_to_arg(const struct kap_prop *p, const struct kap_toml *v, struct kap_arena *arena,
+                                      struct kap_arg *ret, struct kap_error *err)
 {
     *ret = (struct kap_arg){ .kind = KAP_ARG_VALUE };
     switch (v->kind) {
@@ -75,12 +75,12 @@ static enum kap_status call_setter(const struct kap_prop *p, void *at, const str
 {
     struct kap_arg args[2];
     if (v->kind != KAP_TOML_TABLE) {
-        KAP_TRY(to_arg(p, v, arena, &args[0], err));
+        KAP_TRY(convert_to_arg(p, v, arena, &args[0], err));
         return p->set(at, arena, args, 1, err);
     }
     for (size_t i = 0; i < v->npairs; i++) {
         args[0] = (struct kap_arg){ .kind = KAP_ARG_VALUE, .value = kap_value_s(v->pairs[i].key) };
-        KAP_TRY(to_arg(p, v->pairs[i].value, arena, &args[1], err));
+        KAP_TRY(convert_to_arg(p, v->pairs[i].value, arena, &args[1], err));
         KAP_TRY(p->set(at, arena, args, 2, err));
     }
     return KAP_OK;
@@ -93,23 +93,23 @@ enum kap_status kap_config_set(const struct kap_prop *p, void *element, const st
     switch (p->kind) {
     case KAP_PROP_INT:
         if (v->kind != KAP_TOML_INT)
-            return wrong_type(v, "an integer", err);
+            return fail_wrong_type(v, "an integer", err);
         *(int64_t *)at = v->i;
         return KAP_OK;
     case KAP_PROP_FLOAT:
         if (v->kind != KAP_TOML_FLOAT && v->kind != KAP_TOML_INT)
-            return wrong_type(v, "a number", err);
+            return fail_wrong_type(v, "a number", err);
         *(double *)at = v->kind == KAP_TOML_INT ? (double)v->i : v->f;
         return KAP_OK;
     case KAP_PROP_STRING:
         if (v->kind != KAP_TOML_STRING)
-            return wrong_type(v, "a string", err);
+            return fail_wrong_type(v, "a string", err);
         *(struct kap_str *)at = kap_prop_text(p, v->s, arena);
         return KAP_OK;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG:
         if (v->kind != KAP_TOML_BOOL)
-            return wrong_type(v, "true or false", err);
+            return fail_wrong_type(v, "true or false", err);
         *(bool *)at = v->b;
         return KAP_OK;
     case KAP_PROP_DURATION: return set_duration(at, v, err);

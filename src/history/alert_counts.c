@@ -8,16 +8,16 @@
 
 #include <stdatomic.h>
 
-#define DAY (24 * KAP_HOUR)
+#define DAY_NS (24 * KAP_HOUR)
 #define BRIEF_NS (5 * KAP_MINUTE)
-enum { OLDEST = 1, VERSION = 2, DAYS = KAP_HISTORY_DAYS, PART = 500, MANY_CHANGES = 20000 };
+enum { OLDEST_VERSION = 1, VERSION = 2, DAYS = KAP_HISTORY_DAYS, TASKS_PER_PART = 500, CHANGES_PER_SAVE = 20000 };
 
 struct day {
     int64_t number; /* since the epoch */
     uint32_t alerts, ended, brief, messages;
 };
 
-struct past {
+struct task_counts {
     uint64_t alerts;
     int64_t last_ns;
     struct day days[DAYS];
@@ -25,25 +25,25 @@ struct past {
 
 struct kap_alert_counts {
     kap_mutex lock;
-    struct kap_map *tasks;  /* task ID -> struct past */
+    struct kap_map *tasks;  /* task ID -> struct task_counts */
     _Atomic size_t changes; /* since the latest record; read without the lock, like the next member */
     _Atomic int64_t written_ns;
 };
 
 /* --- counting; with the lock held --- */
 
-static struct past *past_of(struct kap_alert_counts *p, struct kap_str task)
+static struct task_counts *find_or_add_task(struct kap_alert_counts *p, struct kap_str task)
 {
-    struct past *t = kap_map_get(p->tasks, task);
+    struct task_counts *t = kap_map_get(p->tasks, task);
     if (!t) {
-        t = KAP_NEW(struct past);
+        t = KAP_NEW(struct task_counts);
         (void)kap_map_put(p->tasks, task, t);
     }
     return t;
 }
 
 /* NULL: the day is too long ago. */
-static struct day *day_of(struct past *t, int64_t number)
+static struct day *get_day(struct task_counts *t, int64_t number)
 {
     struct day *d = &t->days[number % DAYS];
     if (d->number < number)
@@ -51,43 +51,43 @@ static struct day *day_of(struct past *t, int64_t number)
     return d->number == number ? d : NULL;
 }
 
-void kap_alert_counts_changed(struct kap_alert_counts *p, struct kap_str task, enum kap_level level, int64_t at_ns,
-                              int64_t open_ns)
+void kap_alert_counts_add_change(struct kap_alert_counts *p, struct kap_str task, enum kap_level level, int64_t at_ns,
+                                 int64_t open_ns)
 {
     if (task.n == 0 || at_ns < 0)
         return;
     kap_lock(&p->lock);
-    struct past *t = past_of(p, task);
-    struct day *d = day_of(t, at_ns / DAY);
-    const bool is_over = level == KAP_LEVEL_OK;
+    struct task_counts *t = find_or_add_task(p, task);
+    struct day *d = get_day(t, at_ns / DAY_NS);
+    const bool is_recovery = level == KAP_LEVEL_OK;
     atomic_store_explicit(&p->changes, p->changes + 1, memory_order_relaxed);
-    t->alerts += !is_over;
-    t->last_ns = is_over ? t->last_ns : KAP_MAX(t->last_ns, at_ns);
+    t->alerts += !is_recovery;
+    t->last_ns = is_recovery ? t->last_ns : KAP_MAX(t->last_ns, at_ns);
     if (d) {
-        d->alerts += !is_over;
-        d->ended += is_over;
-        d->brief += is_over && open_ns < BRIEF_NS;
+        d->alerts += !is_recovery;
+        d->ended += is_recovery;
+        d->brief += is_recovery && open_ns < BRIEF_NS;
     }
     kap_unlock(&p->lock);
 }
 
-void kap_alert_counts_notified(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
+void kap_alert_counts_add_message(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0 || at_ns < 0)
         return;
     kap_lock(&p->lock);
-    struct day *d = day_of(past_of(p, task), at_ns / DAY);
+    struct day *d = get_day(find_or_add_task(p, task), at_ns / DAY_NS);
     if (d)
         d->messages++;
     kap_unlock(&p->lock);
 }
 
-void kap_alert_counts_known(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
+void kap_alert_counts_add_existing(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0)
         return;
     kap_lock(&p->lock);
-    struct past *t = past_of(p, task);
+    struct task_counts *t = find_or_add_task(p, task);
     t->alerts = KAP_MAX(t->alerts, (uint64_t)1);
     t->last_ns = KAP_MAX(t->last_ns, at_ns);
     kap_unlock(&p->lock);
@@ -95,14 +95,14 @@ void kap_alert_counts_known(struct kap_alert_counts *p, struct kap_str task, int
 
 /* --- storing --- */
 
-bool kap_alert_counts_is_due(struct kap_alert_counts *p, int64_t now_ns)
+bool kap_alert_counts_is_save_due(struct kap_alert_counts *p, int64_t now_ns)
 {
     if (!p->written_ns)
         p->written_ns = now_ns;
-    return p->changes >= MANY_CHANGES || now_ns - p->written_ns > DAY;
+    return p->changes >= CHANGES_PER_SAVE || now_ns - p->written_ns > DAY_NS;
 }
 
-static void write_one(struct kap_snap *w, struct kap_str task, const struct past *t)
+static void write_task(struct kap_snap *w, struct kap_str task, const struct task_counts *t)
 {
     kap_snap_bytes(w, task);
     kap_snap_u64(w, t->alerts);
@@ -134,14 +134,14 @@ void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*f
     struct kap_snap w = kap_snap_writer(&part, VERSION);
     kap_snap_byte(&w, true); /* marks the first part */
     while (kap_map_next(p->tasks, &i, &task, &value)) {
-        if (n == PART) {
+        if (n == TASKS_PER_PART) {
             fn(ctx, kap_buf_str(&part));
             kap_buf_reset(&part);
             w = kap_snap_writer(&part, VERSION);
             kap_snap_byte(&w, false);
             n = 0;
         }
-        write_one(&w, task, value);
+        write_task(&w, task, value);
         n++;
     }
     fn(ctx, kap_buf_str(&part));
@@ -150,14 +150,14 @@ void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*f
     kap_unlock(&p->lock);
 }
 
-static void read_one(struct kap_alert_counts *p, struct kap_snap *r)
+static void read_task(struct kap_alert_counts *p, struct kap_snap *r)
 {
     const struct kap_str task = kap_snap_get_bytes(r);
     const uint64_t alerts = kap_snap_get_u64(r);
     const int64_t last_ns = kap_snap_get_i64(r);
     if (r->bad)
         return;
-    struct past *t = past_of(p, task);
+    struct task_counts *t = find_or_add_task(p, task);
     t->alerts += alerts;
     t->last_ns = KAP_MAX(t->last_ns, last_ns);
     for (uint8_t n = kap_snap_get_byte(r); n > 0 && !r->bad; n--) {
@@ -166,7 +166,7 @@ static void read_one(struct kap_alert_counts *p, struct kap_snap *r)
         old.ended = (uint32_t)kap_snap_get_u64(r);
         old.brief = (uint32_t)kap_snap_get_u64(r);
         old.messages = r->version > 1 ? (uint32_t)kap_snap_get_u64(r) : 0;
-        struct day *d = old.number > 0 ? day_of(t, old.number) : NULL;
+        struct day *d = old.number > 0 ? get_day(t, old.number) : NULL;
         if (!d)
             continue;
         d->alerts += old.alerts;
@@ -179,12 +179,12 @@ static void read_one(struct kap_alert_counts *p, struct kap_snap *r)
 bool kap_alert_counts_read(struct kap_alert_counts *p, struct kap_str part)
 {
     struct kap_snap r;
-    if (kap_snap_reader_since(&r, part, OLDEST, VERSION, NULL) != KAP_OK)
+    if (kap_snap_reader_since(&r, part, OLDEST_VERSION, VERSION, NULL) != KAP_OK)
         return true;
     const bool is_first = kap_snap_get_byte(&r);
     kap_lock(&p->lock);
     while (r.in.n && !r.bad)
-        read_one(p, &r);
+        read_task(p, &r);
     kap_unlock(&p->lock);
     return !is_first;
 }
@@ -199,7 +199,7 @@ void kap_alert_counts_each(struct kap_alert_counts *p, void (*fn)(void *ctx, con
     struct kap_history_task out;
     kap_lock(&p->lock);
     while (kap_map_next(p->tasks, &i, &out.task, &value)) {
-        const struct past *t = value;
+        const struct task_counts *t = value;
         out.alerts = t->alerts;
         out.last_ns = t->last_ns;
         for (size_t d = 0; d < DAYS; d++)

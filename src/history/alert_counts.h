@@ -11,15 +11,15 @@ struct kap_alert_counts;
 struct kap_alert_counts *kap_alert_counts_new(void);
 void kap_alert_counts_free(struct kap_alert_counts *p); /* NULL is fine */
 /* The level of an alert changed. `at_ns`: wall clock; `open_ns`: how long the alert had been open. */
-void kap_alert_counts_changed(struct kap_alert_counts *p, struct kap_str task, enum kap_level level, int64_t at_ns,
-                              int64_t open_ns);
+void kap_alert_counts_add_change(struct kap_alert_counts *p, struct kap_str task, enum kap_level level, int64_t at_ns,
+                                 int64_t open_ns);
 /* A notification was sent to people. One about several alerts of a task counts once. */
-void kap_alert_counts_notified(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns);
+void kap_alert_counts_add_message(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns);
 /* There was an alert that was stored before the start, or came from another member. */
-void kap_alert_counts_known(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns);
+void kap_alert_counts_add_existing(struct kap_alert_counts *p, struct kap_str task, int64_t at_ns);
 
 /* Whether there are enough changes for a new record. */
-bool kap_alert_counts_is_due(struct kap_alert_counts *p, int64_t now_ns);
+bool kap_alert_counts_is_save_due(struct kap_alert_counts *p, int64_t now_ns);
 /* Calls fn with each part of the statistics, to be stored in this order. */
 void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*fn)(void *ctx, struct kap_str part),
                             void *ctx);

@@ -11,57 +11,57 @@
 
 #include <stdio.h>
 
-enum { CHAPTER_VERSION = 3, COPY = 128 /* in place of a version */ };
-#define CHAPTER_NS (250 * KAP_MS)
-enum { CHAPTER_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 /* of its memory are kept for the next one */ };
+enum { BLOCK_VERSION = 3, COPY_MARKER = 128 /* in place of a version */ };
+#define BLOCK_NS (250 * KAP_MS)
+enum { BLOCK_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 /* of its memory are kept for the next one */ };
 enum kind { NODE = 1, HANDLER, CHANGE, DELIVERY }; /* of an entry */
 
 /* A cache of names that the chapter already contains: the latest of each slot. */
 enum { SLOTS = 64 };
-struct known {
-    uint32_t number;     /* 0: none */
-    struct kap_buf mark; /* identifies the names */
+struct name_slot {
+    uint32_t number;    /* 0: none */
+    struct kap_buf key; /* identifies the names */
 };
 
 struct kap_history_blocks {
     struct kap_journal *journal, *copies;
     kap_uuid self;
     kap_mutex lock; /* all below */
-    struct kap_buf chapter;
-    size_t entry;                /* position of the latest entry */
+    struct kap_buf block;
+    size_t entry_offset;         /* position of the latest entry */
     int64_t first_ns, latest_ns; /* wall clock */
     int64_t data_ns;             /* of its first entry */
-    struct known nodes[SLOTS], handlers[SLOTS];
+    struct name_slot nodes[SLOTS], handlers[SLOTS];
     uint32_t nnames;
-    struct kap_buf mark; /* scratch */
+    struct kap_buf lookup_key; /* scratch */
 };
 
 /* --- writing; with the lock held --- */
 
-static char *begin_entry(struct kap_history_blocks *h, enum kind kind, size_t room)
+static char *begin_entry(struct kap_history_blocks *h, enum kind kind, size_t max_bytes)
 {
-    h->entry = h->chapter.n;
-    char *to = kap_buf_reserve(&h->chapter, sizeof(uint32_t) + 1 + room) + sizeof(uint32_t);
+    h->entry_offset = h->block.n;
+    char *to = kap_buf_reserve(&h->block, sizeof(uint32_t) + 1 + max_bytes) + sizeof(uint32_t);
     *to++ = (char)kind;
     return to;
 }
 
 static void end_entry(struct kap_history_blocks *h, const char *to)
 {
-    const size_t end = (size_t)(to - h->chapter.p);
-    const uint32_t n = (uint32_t)(end - h->entry - sizeof n);
-    memcpy(h->chapter.p + h->entry, &n, sizeof n);
-    h->chapter.n = end;
+    const size_t end = (size_t)(to - h->block.p);
+    const uint32_t n = (uint32_t)(end - h->entry_offset - sizeof n);
+    memcpy(h->block.p + h->entry_offset, &n, sizeof n);
+    h->block.n = end;
 }
 
-static void end_chapter(struct kap_history_blocks *h)
+static void end_block(struct kap_history_blocks *h)
 {
-    if (h->chapter.n == 0)
+    if (h->block.n == 0)
         return;
-    kap_journal_add(h->journal, h->latest_ns, kap_buf_str(&h->chapter));
-    if (h->chapter.n < KEPT_BYTES && h->chapter.cap > KEPT_BYTES)
-        kap_buf_done(&h->chapter);
-    kap_buf_reset(&h->chapter);
+    kap_journal_add(h->journal, h->latest_ns, kap_buf_str(&h->block));
+    if (h->block.n < KEPT_BYTES && h->block.cap > KEPT_BYTES)
+        kap_buf_done(&h->block);
+    kap_buf_reset(&h->block);
     for (size_t i = 0; i < SLOTS; i++)
         h->nodes[i].number = h->handlers[i].number = 0;
     h->nnames = 0;
@@ -69,75 +69,76 @@ static void end_chapter(struct kap_history_blocks *h)
 
 /* Begins a new chapter if necessary. An entry of a very different time, as after a jump of the clock, begins one too: a
  * chapter is found and deleted by the time of its newest entry. */
-static void prepare_chapter(struct kap_history_blocks *h, int64_t at_ns, int64_t data_ns)
+static void prepare_block(struct kap_history_blocks *h, int64_t at_ns, int64_t data_ns)
 {
-    if (h->chapter.n > CHAPTER_BYTES || at_ns > h->first_ns + CHAPTER_NS || at_ns < h->first_ns - CHAPTER_NS)
-        end_chapter(h);
-    h->latest_ns = h->chapter.n ? KAP_MAX(at_ns, h->latest_ns) : at_ns;
-    if (h->chapter.n > 0)
+    if (h->block.n > BLOCK_BYTES || at_ns > h->first_ns + BLOCK_NS || at_ns < h->first_ns - BLOCK_NS)
+        end_block(h);
+    h->latest_ns = h->block.n ? KAP_MAX(at_ns, h->latest_ns) : at_ns;
+    if (h->block.n > 0)
         return;
     h->first_ns = at_ns;
     h->data_ns = data_ns;
-    char *to = kap_buf_reserve(&h->chapter, 1 + 2 * KAP_U64_BYTES);
-    *to++ = CHAPTER_VERSION;
-    h->chapter.n = (size_t)(kap_put_i64(kap_put_i64(to, at_ns), data_ns) - h->chapter.p);
+    char *to = kap_buf_reserve(&h->block, 1 + 2 * KAP_U64_BYTES);
+    *to++ = BLOCK_VERSION;
+    h->block.n = (size_t)(kap_put_i64(kap_put_i64(to, at_ns), data_ns) - h->block.p);
 }
 
 /* Whether the chapter contains the names of h->mark. If not, the caller writes them. */
-static bool knows(struct kap_history_blocks *h, struct known *k)
+static bool find_or_claim_slot(struct kap_history_blocks *h, struct name_slot *k)
 {
-    if (k->number && kap_str_eq(kap_buf_str(&k->mark), kap_buf_str(&h->mark)))
+    if (k->number && kap_str_eq(kap_buf_str(&k->key), kap_buf_str(&h->lookup_key)))
         return true;
-    const struct kap_buf old = k->mark;
-    k->mark = h->mark;
-    h->mark = old;
+    const struct kap_buf old = k->key;
+    k->key = h->lookup_key;
+    h->lookup_key = old;
     k->number = ++h->nnames;
     return false;
 }
 
-static char *put_word(char *to, uint32_t u)
+static char *put_u32(char *to, uint32_t u)
 {
     return (char *)memcpy(to, &u, sizeof u) + sizeof u;
 }
 
-static size_t room_for(const struct kap_str *texts, size_t n)
+static size_t max_encoded_size(const struct kap_str *texts, size_t n)
 {
-    size_t room = n * KAP_U64_BYTES;
+    size_t bytes = n * KAP_U64_BYTES;
     for (size_t i = 0; i < n; i++)
-        room += texts[i].n;
-    return room;
+        bytes += texts[i].n;
+    return bytes;
 }
 
-static char *put_all(char *to, const struct kap_str *texts, size_t n)
+static char *put_strings(char *to, const struct kap_str *texts, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         to = kap_put_str(to, texts[i]);
     return to;
 }
 
-static uint32_t number_of_node(struct kap_history_blocks *h, const struct kap_listed_alert *a)
+static uint32_t get_node_entry(struct kap_history_blocks *h, const struct kap_listed_alert *a)
 {
     const struct kap_str texts[] = { a->task, a->node, a->name };
     const uint32_t ntags = a->tags ? a->tags->n : 0;
-    struct known *k = &h->nodes[a->topics[0]->id % SLOTS];
-    kap_buf_reset(&h->mark);
-    char *to = kap_buf_reserve(&h->mark,
-                               room_for(texts, KAP_COUNT(texts)) + (2 + ntags + a->nfields) * sizeof(uint32_t));
-    to = put_word(put_word(to, a->topics[0]->id), ntags);
+    struct name_slot *k = &h->nodes[a->topics[0]->id % SLOTS];
+    kap_buf_reset(&h->lookup_key);
+    char *to = kap_buf_reserve(&h->lookup_key,
+                               max_encoded_size(texts, KAP_COUNT(texts)) + (2 + ntags + a->nfields) * sizeof(uint32_t));
+    to = put_u32(put_u32(to, a->topics[0]->id), ntags);
     for (uint32_t i = 0; i < ntags; i++)
-        to = put_word(to, a->tags->v[i].key->id);
+        to = put_u32(to, a->tags->v[i].key->id);
     for (size_t i = 0; i < a->nfields; i++)
-        to = put_word(to, a->fields[i].key->id);
-    h->mark.n = (size_t)(put_all(to, texts, KAP_COUNT(texts)) - h->mark.p);
-    if (knows(h, k))
+        to = put_u32(to, a->fields[i].key->id);
+    h->lookup_key.n = (size_t)(put_strings(to, texts, KAP_COUNT(texts)) - h->lookup_key.p);
+    if (find_or_claim_slot(h, k))
         return k->number;
 
-    size_t room = room_for(texts, KAP_COUNT(texts)) + (3 + ntags + a->nfields) * KAP_U64_BYTES + a->topics[0]->n;
+    size_t max_bytes = max_encoded_size(texts, KAP_COUNT(texts)) + (3 + ntags + a->nfields) * KAP_U64_BYTES +
+                       a->topics[0]->n;
     for (uint32_t i = 0; i < ntags; i++)
-        room += a->tags->v[i].key->n;
+        max_bytes += a->tags->v[i].key->n;
     for (size_t i = 0; i < a->nfields; i++)
-        room += a->fields[i].key->n;
-    to = put_all(kap_put_str(begin_entry(h, NODE, room), kap_sym_str(a->topics[0])), texts, KAP_COUNT(texts));
+        max_bytes += a->fields[i].key->n;
+    to = put_strings(kap_put_str(begin_entry(h, NODE, max_bytes), kap_sym_str(a->topics[0])), texts, KAP_COUNT(texts));
     to = kap_put_u64(to, ntags);
     for (uint32_t i = 0; i < ntags; i++)
         to = kap_put_str(to, kap_sym_str(a->tags->v[i].key));
@@ -148,15 +149,16 @@ static uint32_t number_of_node(struct kap_history_blocks *h, const struct kap_li
     return k->number;
 }
 
-static uint32_t number_of_handler(struct kap_history_blocks *h, const struct kap_recorded_delivery *d)
+static uint32_t get_handler_entry(struct kap_history_blocks *h, const struct kap_recorded_delivery *d)
 {
     const struct kap_str texts[] = { d->topic, d->handler, d->kind };
-    struct known *k = &h->handlers[(d->topic.n + 31 * d->handler.n) % SLOTS];
-    kap_buf_reset(&h->mark);
-    const size_t room = room_for(texts, KAP_COUNT(texts));
-    h->mark.n = (size_t)(put_all(kap_buf_reserve(&h->mark, room), texts, KAP_COUNT(texts)) - h->mark.p);
-    if (!knows(h, k))
-        end_entry(h, put_all(begin_entry(h, HANDLER, room), texts, KAP_COUNT(texts)));
+    struct name_slot *k = &h->handlers[(d->topic.n + 31 * d->handler.n) % SLOTS];
+    kap_buf_reset(&h->lookup_key);
+    const size_t max_bytes = max_encoded_size(texts, KAP_COUNT(texts));
+    h->lookup_key.n = (size_t)(put_strings(kap_buf_reserve(&h->lookup_key, max_bytes), texts, KAP_COUNT(texts)) -
+                               h->lookup_key.p);
+    if (!find_or_claim_slot(h, k))
+        end_entry(h, put_strings(begin_entry(h, HANDLER, max_bytes), texts, KAP_COUNT(texts)));
     return k->number;
 }
 
@@ -171,23 +173,23 @@ static int64_t get_time(struct kap_reader *r, int64_t from_ns)
     return (int64_t)((uint64_t)from_ns + (uint64_t)kap_get_i64(r, "time"));
 }
 
-enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_TAKEN = 1 << 7 }; /* flags after three levels */
-enum { SENT = 1 << 2, SAYS_MORE = 1 << 3 };                                    /* flags after one level */
+enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_ACKNOWLEDGED = 1 << 7 }; /* flags after three levels */
+enum { SENT = 1 << 2, HAS_DETAILS = 1 << 3 };                                         /* flags after one level */
 
 void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct kap_listed_alert *a, bool silenced,
                                    int64_t at_ns)
 {
-    size_t room = (8 + (a->tags ? a->tags->n : 0)) * KAP_U64_BYTES + a->id.n + a->message.n + a->by.n + a->note.n;
+    size_t max_bytes = (8 + (a->tags ? a->tags->n : 0)) * KAP_U64_BYTES + a->id.n + a->message.n + a->by.n + a->note.n;
     for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
-        room += a->tags->v[i].val.n;
+        max_bytes += a->tags->v[i].val.n;
     for (size_t i = 0; i < a->nfields; i++)
-        room += kap_value_room(&a->fields[i].v);
+        max_bytes += kap_value_max_bytes(&a->fields[i].v);
     kap_lock(&h->lock);
-    prepare_chapter(h, at_ns, a->time_ns);
-    const uint32_t node = number_of_node(h, a);
-    char *to = kap_put_str(kap_put_u64(begin_entry(h, CHANGE, room), node), a->id);
+    prepare_block(h, at_ns, a->time_ns);
+    const uint32_t node = get_node_entry(h, a);
+    char *to = kap_put_str(kap_put_u64(begin_entry(h, CHANGE, max_bytes), node), a->id);
     *to++ = (char)(a->level | a->previous << LEVEL_BITS | a->worst << 2 * LEVEL_BITS | (silenced ? SILENCED : 0) |
-                   (a->by_ns ? IS_TAKEN : 0));
+                   (a->by_ns ? IS_ACKNOWLEDGED : 0));
     to = put_time(put_time(put_time(to, at_ns, h->first_ns), a->time_ns, h->data_ns), a->open_ns, a->time_ns);
     to = kap_put_str(to, a->message);
     for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
@@ -203,17 +205,17 @@ void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct ka
 void kap_history_blocks_add_delivery(struct kap_history_blocks *h, const struct kap_recorded_delivery *d)
 {
     const struct kap_attempt_result *last = &d->last;
-    const bool says_more = d->attempts != 1 || last->status || last->answer.n || last->error.n;
-    const size_t room = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
+    const bool has_details = d->attempts != 1 || last->status || last->answer.n || last->error.n;
+    const size_t max_bytes = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
     kap_lock(&h->lock);
     const int64_t at_ns = last->at_ns;
-    prepare_chapter(h, at_ns, d->time_ns);
-    const uint32_t handler = number_of_handler(h, d);
-    char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, room), handler), d->event);
-    *to++ = (char)(d->level | (d->sent ? SENT : 0) | (says_more ? SAYS_MORE : 0));
+    prepare_block(h, at_ns, d->time_ns);
+    const uint32_t handler = get_handler_entry(h, d);
+    char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, max_bytes), handler), d->event);
+    *to++ = (char)(d->level | (d->sent ? SENT : 0) | (has_details ? HAS_DETAILS : 0));
     to = put_time(put_time(put_time(to, at_ns, h->first_ns), d->time_ns, h->data_ns), d->since_ns, at_ns);
     to = kap_put_str(kap_put_i64(to, last->took_ns), d->message);
-    if (says_more) {
+    if (has_details) {
         to = kap_put_i64(kap_put_u64(to, d->attempts), last->status);
         to = kap_put_str(kap_put_str(to, last->answer), last->error);
     }
@@ -221,10 +223,10 @@ void kap_history_blocks_add_delivery(struct kap_history_blocks *h, const struct 
     kap_unlock(&h->lock);
 }
 
-void kap_history_blocks_end(struct kap_history_blocks *h)
+void kap_history_blocks_end_block(struct kap_history_blocks *h)
 {
     kap_lock(&h->lock);
-    end_chapter(h);
+    end_block(h);
     kap_unlock(&h->lock);
 }
 
@@ -233,17 +235,17 @@ int64_t kap_history_blocks_tick(struct kap_history_blocks *h, int64_t now_ns)
     int64_t left_ms = 0;
     kap_lock(&h->lock);
     const int64_t age_ns = now_ns - h->first_ns;
-    if (age_ns >= CHAPTER_NS || age_ns < 0)
-        end_chapter(h);
-    if (h->chapter.n)
-        left_ms = (CHAPTER_NS - age_ns) / KAP_MS + 1;
+    if (age_ns >= BLOCK_NS || age_ns < 0)
+        end_block(h);
+    if (h->block.n)
+        left_ms = (BLOCK_NS - age_ns) / KAP_MS + 1;
     kap_unlock(&h->lock);
     return left_ms;
 }
 
 /* --- reading --- */
 
-struct chapter {
+struct block_reader {
     const struct kap_history_reader *rd;
     int64_t first_ns, data_ns;
     struct kap_arena *arena; /* for the entry that is being read */
@@ -251,38 +253,38 @@ struct chapter {
 
 struct entry {
     enum kind kind;
-    struct kap_str names, own;
+    struct kap_str names, body;
 };
 
-static bool is_wanted(const struct kap_history_query *q, int64_t at_ns)
+static bool is_in_range(const struct kap_history_query *q, int64_t at_ns)
 {
     return at_ns >= q->from_ns && at_ns < q->to_ns;
 }
 
 /* Owned. */
-static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_reader *own, struct kap_arena *arena)
+static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_reader *body, struct kap_arena *arena)
 {
     const size_t n = kap_get_count(names, "tags");
     struct kap_tag *tags = KAP_ARENA_ARRAY(arena, struct kap_tag, n + 1);
     for (size_t i = 0; i < n; i++) {
         tags[i].key = kap_sym(kap_get_bytes(names, "tag"));
-        tags[i].val = kap_get_bytes(own, "tag");
+        tags[i].val = kap_get_bytes(body, "tag");
     }
     return kap_tags_new(tags, n);
 }
 
-static bool read_change(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
+static bool read_change(const struct block_reader *ch, struct kap_reader *names, struct kap_reader *body)
 {
     const struct kap_history_query *q = ch->rd->q;
     struct kap_recorded_change c = { .silenced = false };
     struct kap_listed_alert *a = &c.alert;
     const struct kap_str topic = kap_get_bytes(names, "topic");
     a->task = kap_get_bytes(names, "task");
-    a->id = kap_get_bytes(own, "ID");
-    const uint8_t levels = kap_get_byte(own, "levels");
-    c.at_ns = get_time(own, ch->first_ns);
-    if (!kap_history_fits(q->event, a->id) || !kap_history_fits(q->task, a->task) ||
-        !kap_history_fits(q->topic, topic) || !is_wanted(q, c.at_ns))
+    a->id = kap_get_bytes(body, "ID");
+    const uint8_t levels = kap_get_byte(body, "levels");
+    c.at_ns = get_time(body, ch->first_ns);
+    if (!kap_history_matches(q->event, a->id) || !kap_history_matches(q->task, a->task) ||
+        !kap_history_matches(q->topic, topic) || !is_in_range(q, c.at_ns))
         return true;
     a->topics[a->ntopics++] = kap_sym(topic);
     a->node = kap_get_bytes(names, "node");
@@ -291,61 +293,61 @@ static bool read_change(const struct chapter *ch, struct kap_reader *names, stru
     a->previous = (enum kap_level)(levels >> LEVEL_BITS & LEVEL_MASK);
     a->worst = (enum kap_level)(levels >> 2 * LEVEL_BITS & LEVEL_MASK);
     c.silenced = levels & SILENCED;
-    a->time_ns = get_time(own, ch->data_ns);
-    a->open_ns = get_time(own, a->time_ns);
-    a->message = kap_get_bytes(own, "message");
-    const struct kap_tags *tags = a->tags = read_tags(names, own, ch->arena);
+    a->time_ns = get_time(body, ch->data_ns);
+    a->open_ns = get_time(body, a->time_ns);
+    a->message = kap_get_bytes(body, "message");
+    const struct kap_tags *tags = a->tags = read_tags(names, body, ch->arena);
     const size_t nfields = kap_get_count(names, "fields");
     a->fields = KAP_ARENA_ARRAY(ch->arena, struct kap_field, nfields + 1);
     for (; a->nfields < nfields; a->nfields++) {
         a->fields[a->nfields].key = kap_sym(kap_get_bytes(names, "field"));
-        a->fields[a->nfields].v = kap_get_value(own, ch->arena);
+        a->fields[a->nfields].v = kap_get_value(body, ch->arena);
     }
-    if (levels & IS_TAKEN) {
-        a->by_ns = kap_get_i64(own, "taker");
-        a->by = kap_get_bytes(own, "taker");
-        a->note = kap_get_bytes(own, "note");
+    if (levels & IS_ACKNOWLEDGED) {
+        a->by_ns = kap_get_i64(body, "taker");
+        a->by = kap_get_bytes(body, "taker");
+        a->note = kap_get_bytes(body, "note");
     }
-    const bool more = names->bad || own->bad || ch->rd->change(ch->rd->ctx, &c);
+    const bool more = names->bad || body->bad || ch->rd->change(ch->rd->ctx, &c);
     kap_tags_unref(tags);
     return more;
 }
 
-static bool read_delivery(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
+static bool read_delivery(const struct block_reader *ch, struct kap_reader *names, struct kap_reader *body)
 {
     const struct kap_history_query *q = ch->rd->q;
     struct kap_recorded_delivery d = { .attempts = 1 };
     d.topic = kap_get_bytes(names, "topic");
     d.handler = kap_get_bytes(names, "handler");
     d.kind = kap_get_bytes(names, "kind");
-    d.event = kap_get_bytes(own, "event");
-    const uint8_t result = kap_get_byte(own, "result");
-    d.last.at_ns = get_time(own, ch->first_ns);
-    if (!kap_history_fits(q->event, d.event) || !kap_history_fits(q->handler, d.handler) ||
-        !kap_history_fits(q->topic, d.topic) || !is_wanted(q, d.last.at_ns))
+    d.event = kap_get_bytes(body, "event");
+    const uint8_t result = kap_get_byte(body, "result");
+    d.last.at_ns = get_time(body, ch->first_ns);
+    if (!kap_history_matches(q->event, d.event) || !kap_history_matches(q->handler, d.handler) ||
+        !kap_history_matches(q->topic, d.topic) || !is_in_range(q, d.last.at_ns))
         return true;
     d.level = (enum kap_level)(result & LEVEL_MASK);
     d.sent = result & SENT;
-    d.time_ns = get_time(own, ch->data_ns);
-    d.since_ns = get_time(own, d.last.at_ns);
-    d.last.took_ns = kap_get_i64(own, "duration");
-    d.message = kap_get_bytes(own, "message");
-    if (result & SAYS_MORE) {
-        d.attempts = kap_get_u64(own, "attempts");
-        d.last.status = (int)kap_get_i64(own, "status");
-        d.last.answer = kap_get_bytes(own, "answer");
-        d.last.error = kap_get_bytes(own, "error");
+    d.time_ns = get_time(body, ch->data_ns);
+    d.since_ns = get_time(body, d.last.at_ns);
+    d.last.took_ns = kap_get_i64(body, "duration");
+    d.message = kap_get_bytes(body, "message");
+    if (result & HAS_DETAILS) {
+        d.attempts = kap_get_u64(body, "attempts");
+        d.last.status = (int)kap_get_i64(body, "status");
+        d.last.answer = kap_get_bytes(body, "answer");
+        d.last.error = kap_get_bytes(body, "error");
     }
-    return names->bad || own->bad || ch->rd->delivery(ch->rd->ctx, &d);
+    return names->bad || body->bad || ch->rd->delivery(ch->rd->ctx, &d);
 }
 
-static bool read_entry(const struct chapter *ch, const struct entry *e)
+static bool read_entry(const struct block_reader *ch, const struct entry *e)
 {
-    struct kap_reader names = { .in = e->names }, own = { .in = e->own };
+    struct kap_reader names = { .in = e->names }, body = { .in = e->body };
     kap_arena_reset(ch->arena);
     if (e->kind == CHANGE)
-        return !ch->rd->change || read_change(ch, &names, &own);
-    return !ch->rd->delivery || read_delivery(ch, &names, &own);
+        return !ch->rd->change || read_change(ch, &names, &body);
+    return !ch->rd->delivery || read_delivery(ch, &names, &body);
 }
 
 static bool next_entry(struct kap_reader *r, struct kap_reader *ret)
@@ -390,11 +392,11 @@ bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_n
 {
     struct kap_reader r = { .in = record };
     const uint8_t version = kap_get_byte(&r, "version");
-    if (version < CHAPTER_VERSION)
-        return kap_history_read_single(rd, time_ns, record);
-    if (version > CHAPTER_VERSION) /* written by a newer version */
+    if (version < BLOCK_VERSION)
+        return kap_history_read_legacy(rd, time_ns, record);
+    if (version > BLOCK_VERSION) /* written by a newer version */
         return true;
-    struct chapter ch = { .rd = rd };
+    struct block_reader ch = { .rd = rd };
     struct entry *entries = NULL;
     bool more = true;
     ch.first_ns = kap_get_i64(&r, "time");
@@ -408,31 +410,31 @@ bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_n
 }
 
 /* False: it is no copy. */
-static bool open_copy(struct kap_str record, struct kap_str *ret_member, struct kap_str *ret_record)
+static bool unwrap_copy(struct kap_str record, struct kap_str *ret_member, struct kap_str *ret_record)
 {
-    if (record.n <= KAP_UUID_LEN || (uint8_t)record.p[0] != COPY)
+    if (record.n <= KAP_UUID_LEN || (uint8_t)record.p[0] != COPY_MARKER)
         return false;
     *ret_member = kap_strn(record.p + 1, KAP_UUID_LEN);
     *ret_record = kap_strn(record.p + 1 + KAP_UUID_LEN, record.n - 1 - KAP_UUID_LEN);
     return true;
 }
 
-struct reading {
+struct journal_scan {
     const struct kap_history_blocks *h;
     const struct kap_history_reader *rd;
     struct kap_str member; /* of the copy that is being read */
 };
 
-static bool give_copied(void *ctx, const struct kap_recorded_delivery *d)
+static bool on_copied_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
-    const struct reading *r = ctx;
+    const struct journal_scan *r = ctx;
     struct kap_recorded_delivery copied = *d;
     copied.member = r->member;
     return r->rd->delivery(r->rd->ctx, &copied);
 }
 
 /* A member that has lost its history gets its own deliveries back as copies. */
-static bool is_wanted_member(const struct reading *r)
+static bool is_wanted_member(const struct journal_scan *r)
 {
     const struct kap_history_query *q = r->rd->q;
     bool is_absent = q->with_absent;
@@ -443,19 +445,20 @@ static bool is_wanted_member(const struct reading *r)
 
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    struct reading *r = ctx;
-    if (!open_copy(record, &r->member, &record))
+    struct journal_scan *r = ctx;
+    if (!unwrap_copy(record, &r->member, &record))
         return kap_history_read_record(r->rd, time_ns, record);
     return !is_wanted_member(r) ||
-           kap_history_read_record(&(struct kap_history_reader){ r->rd->q, r, NULL, give_copied }, time_ns, record);
+           kap_history_read_record(&(struct kap_history_reader){ r->rd->q, r, NULL, on_copied_delivery }, time_ns,
+                                   record);
 }
 
 void kap_history_blocks_read(struct kap_history_blocks *h, const struct kap_history_reader *rd)
 {
     struct kap_journal *const journals[] = { h->journal, h->copies };
-    kap_history_blocks_end(h);
+    kap_history_blocks_end_block(h);
     kap_journal_read_newest(journals, h->copies && rd->delivery ? 2 : 1, rd->q->from_ns, read_record,
-                            &(struct reading){ h, rd });
+                            &(struct journal_scan){ h, rd });
 }
 
 /* --- for other members --- */
@@ -474,7 +477,7 @@ static bool keeps_change(const struct selection *s, uint64_t topic, struct kap_s
     return !s->keep || s->keep(s->ctx, kap_str_hash(kap_strn((const char *)parts, sizeof parts)));
 }
 
-static bool select_single_change(void *ctx, const struct kap_recorded_change *c)
+static bool select_legacy_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct selection *s = ctx;
     s->has_any = s->kind == CHANGE && keeps_change(s, kap_str_hash(kap_sym_str(c->alert.topics[0])), c->alert.id,
@@ -482,7 +485,7 @@ static bool select_single_change(void *ctx, const struct kap_recorded_change *c)
     return true;
 }
 
-static bool select_single_delivery(void *ctx, const struct kap_recorded_delivery *d)
+static bool select_legacy_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct selection *s = ctx;
     s->has_any = s->kind == DELIVERY;
@@ -502,7 +505,7 @@ static bool selects_change(const struct selection *s, struct kap_reader *e, cons
 }
 
 /* Entries refer to names by number, so the names of the other kind remain as empty entries. */
-static void select_of_chapter(struct selection *s, struct kap_str record, struct kap_buf *out)
+static void select_from_block(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
     struct kap_reader r = { .in = record }, e;
     KAP_AUTO_FREE uint64_t *topics = NULL; /* hashes, by the number of the names */
@@ -533,19 +536,19 @@ static void select_of_chapter(struct selection *s, struct kap_str record, struct
 static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
-    if (record.n && record.p[0] == CHAPTER_VERSION) {
-        select_of_chapter(s, record, out);
+    if (record.n && record.p[0] == BLOCK_VERSION) {
+        select_from_block(s, record, out);
         return s->has_any;
     }
-    (void)kap_history_read_single(&(struct kap_history_reader){ &all, s, select_single_change, select_single_delivery },
+    (void)kap_history_read_legacy(&(struct kap_history_reader){ &all, s, select_legacy_change, select_legacy_delivery },
                                   0, record);
     kap_buf_add(out, record);
     return s->has_any;
 }
 
-static void settle(void *ctx)
+static void end_current_block(void *ctx)
 {
-    kap_history_blocks_end(ctx);
+    kap_history_blocks_end_block(ctx);
 }
 
 static bool share_changes(void *ctx, struct kap_str record, struct kap_buf *out)
@@ -560,7 +563,7 @@ static bool filter_changes(struct kap_str shared, kap_record_key_fn keep, void *
 
 static bool share_deliveries(void *ctx, struct kap_str record, struct kap_buf *out)
 {
-    kap_buf_addc(out, (char)COPY);
+    kap_buf_addc(out, (char)COPY_MARKER);
     kap_buf_addn(out, ((const struct kap_history_blocks *)ctx)->self, KAP_UUID_LEN);
     return select_entries(&(struct selection){ DELIVERY }, record, out);
 }
@@ -569,18 +572,20 @@ struct kap_record_set kap_history_blocks_changes(struct kap_history_blocks *h)
 {
     return (struct kap_record_set){ .own = h->journal,
                                     .copies = h->journal,
-                                    .recorded_by_all = true,
+                                    .is_recorded_by_all = true,
                                     .ctx = h,
-                                    .settle = settle,
+                                    .write_pending = end_current_block,
                                     .share = share_changes,
                                     .filter = filter_changes };
 }
 
 struct kap_record_set kap_history_blocks_deliveries(struct kap_history_blocks *h)
 {
-    return (struct kap_record_set){
-        .own = h->copies ? h->journal : NULL, .copies = h->copies, .ctx = h, .settle = settle, .share = share_deliveries
-    };
+    return (struct kap_record_set){ .own = h->copies ? h->journal : NULL,
+                                    .copies = h->copies,
+                                    .ctx = h,
+                                    .write_pending = end_current_block,
+                                    .share = share_deliveries };
 }
 
 /* --- life --- */
@@ -600,13 +605,13 @@ void kap_history_blocks_free(struct kap_history_blocks *h)
 {
     if (!h)
         return;
-    end_chapter(h);
+    end_block(h);
     for (size_t i = 0; i < SLOTS; i++) {
-        kap_buf_done(&h->nodes[i].mark);
-        kap_buf_done(&h->handlers[i].mark);
+        kap_buf_done(&h->nodes[i].key);
+        kap_buf_done(&h->handlers[i].key);
     }
-    kap_buf_done(&h->chapter);
-    kap_buf_done(&h->mark);
+    kap_buf_done(&h->block);
+    kap_buf_done(&h->lookup_key);
     kap_mutex_destroy(&h->lock);
     kap_free(h);
 }

@@ -21,7 +21,7 @@ void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct ka
                                    int64_t at_ns);
 void kap_history_blocks_add_delivery(struct kap_history_blocks *h, const struct kap_recorded_delivery *d);
 /* Writes the present chapter to the journal. */
-void kap_history_blocks_end(struct kap_history_blocks *h);
+void kap_history_blocks_end_block(struct kap_history_blocks *h);
 /* The same if it is due. Returns the milliseconds until it is due; 0: the chapter is empty. */
 int64_t kap_history_blocks_tick(struct kap_history_blocks *h, int64_t now_ns);
 
@@ -43,11 +43,11 @@ struct kap_record_set kap_history_blocks_changes(struct kap_history_blocks *h);
 struct kap_record_set kap_history_blocks_deliveries(struct kap_history_blocks *h);
 
 /* legacy_records.c: reads records of versions 1 and 2, which have one entry each, and strings in such records. */
-struct kap_str kap_history_text(struct kap_snap *r);
-bool kap_history_read_single(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record);
-static inline bool kap_history_fits(struct kap_str wanted, struct kap_str text)
+struct kap_str kap_history_read_string(struct kap_snap *r);
+bool kap_history_read_legacy(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record);
+static inline bool kap_history_matches(struct kap_str filter, struct kap_str text)
 {
-    return wanted.n == 0 || kap_str_eq(wanted, text);
+    return filter.n == 0 || kap_str_eq(filter, text);
 }
 
 #endif

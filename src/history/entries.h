@@ -64,7 +64,7 @@ enum { KAP_HISTORY_HOURS = 24 };
 struct kap_handler_health { /* how a handler does */
     struct kap_str topic, handler;
     struct kap_attempt_result last;
-    int64_t failing_ns; /* since when; 0: it does not */
+    int64_t failing_since_ns; /* since when; 0: it does not */
     struct kap_history_hour {
         uint32_t sent, given_up;
     } hours[KAP_HISTORY_HOURS]; /* the last ones, the present hour at the end */

@@ -17,10 +17,10 @@
 
 #include <stdatomic.h>
 
-enum { HOURS = KAP_HISTORY_HOURS, ANSWER_BYTES = 1000 };
+enum { HOURS = KAP_HISTORY_HOURS, MAX_TEXT_BYTES = 1000 };
 enum { RECORD_VERSION = 2 };
-enum { LONG = 255 };
-enum record { NOTE = 3, PAST = 4, PROBLEM = 5, MESSAGE = 6 };
+enum { LONG_STRING = 255 };
+enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
 enum { NOTES_MAX = 256 }; /* maximum number of lines waiting to be written */
 
 struct notes { /* log lines about the cluster, queued because the thread that logs must not wait */
@@ -37,18 +37,18 @@ struct hour {
 struct handler_stats { /* statistics of a handler on this member */
     char *topic, *handler;
     struct kap_attempt_result last;
-    char *answer, *error;
-    int64_t failing_ns;
+    char *response, *error;
+    int64_t failing_since_ns;
     struct hour hours[HOURS];
 };
 
 struct kap_history {
     const struct kap_clock *clock;
-    struct kap_journal *journal;                                                  /* NULL: no history */
-    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_places; /* each may be NULL */
-    bool journal_fails;                  /* its last flush failed, which was logged */
-    struct kap_history_blocks *chapters; /* in the journal; NULL: no history */
-    struct kap_message_texts *sent;      /* NULL: texts are not stored */
+    struct kap_journal *journal;                                                     /* NULL: no history */
+    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_locations; /* each may be NULL */
+    bool has_flush_failed;                   /* its last flush failed, which was logged */
+    struct kap_history_blocks *blocks;       /* in the journal; NULL: no history */
+    struct kap_message_texts *message_texts; /* NULL: texts are not stored */
     struct kap_alert_counts *counts;
     struct kap_history_listener listener;
     struct kap_incidents *incidents;
@@ -64,30 +64,30 @@ struct kap_history {
 /* --- notes --- */
 
 /* Short strings, which are the most frequent, have a length of one byte. */
-static void put(struct kap_snap *w, struct kap_str s)
+static void put_string(struct kap_snap *w, struct kap_str s)
 {
-    kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG));
-    if (s.n < LONG)
+    kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG_STRING));
+    if (s.n < LONG_STRING)
         kap_buf_add(w->out, s);
     else
         kap_snap_bytes(w, s);
 }
 
-struct reading {
+struct note_reader {
     void *ctx;
     bool (*note)(void *ctx, const struct kap_history_note *n);
 };
 
 static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    const struct reading *rd = ctx;
+    const struct note_reader *rd = ctx;
     struct kap_snap r;
     if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&r) != NOTE)
         return true;
     struct kap_history_note n = { .at_ns = kap_snap_get_i64(&r) };
-    n.level = kap_history_text(&r);
-    n.text = kap_history_text(&r);
-    n.fields = kap_history_text(&r);
+    n.level = kap_history_read_string(&r);
+    n.text = kap_history_read_string(&r);
+    n.fields = kap_history_read_string(&r);
     return r.bad || rd->note(rd->ctx, &n);
 }
 
@@ -97,23 +97,23 @@ void kap_history_read(struct kap_history *h, const struct kap_history_query *q, 
                       bool (*change)(void *ctx, const struct kap_recorded_change *c),
                       bool (*delivery)(void *ctx, const struct kap_recorded_delivery *d))
 {
-    if (h->chapters)
-        kap_history_blocks_read(h->chapters, &(struct kap_history_reader){ q, ctx, change, delivery });
+    if (h->blocks)
+        kap_history_blocks_read(h->blocks, &(struct kap_history_reader){ q, ctx, change, delivery });
 }
 
-int64_t kap_history_known_since(struct kap_history *h)
+int64_t kap_history_get_oldest_time(struct kap_history *h)
 {
     return h->journal ? kap_journal_oldest(h->journal) : 0;
 }
 
 /* --- statistics of tasks --- */
 
-static void keep_counts(void *ctx, struct kap_str part)
+static void save_counts_part(void *ctx, struct kap_str part)
 {
     struct kap_history *h = ctx;
     KAP_AUTO_BUF struct kap_buf record = { 0 };
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
-    kap_snap_byte(&w, PAST);
+    kap_snap_byte(&w, ALERT_COUNTS);
     kap_buf_add(&record, part);
     kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_buf_str(&record));
 }
@@ -121,22 +121,22 @@ static void keep_counts(void *ctx, struct kap_str part)
 static bool count_change(void *ctx, const struct kap_recorded_change *c)
 {
     const struct kap_listed_alert *a = &c->alert;
-    kap_alert_counts_changed(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
+    kap_alert_counts_add_change(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
     return true;
 }
 
 /* Reads the journal backwards, up to the latest complete record of the statistics. */
-static bool recall_counts(void *ctx, int64_t at_ns, struct kap_str record)
+static bool restore_counts(void *ctx, int64_t at_ns, struct kap_str record)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
     const struct kap_history *h = ctx;
     struct kap_snap r;
-    const bool is_known = kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK;
-    const uint8_t kind = is_known ? kap_snap_get_byte(&r) : 0;
-    if (kind == PAST)
+    const bool is_readable = kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK;
+    const uint8_t kind = is_readable ? kap_snap_get_byte(&r) : 0;
+    if (kind == ALERT_COUNTS)
         return kap_alert_counts_read(h->counts, r.in);
-    if (kind == MESSAGE) {
-        kap_alert_counts_notified(h->counts, kap_snap_get_bytes(&r), at_ns);
+    if (kind == NOTIFIED_TASK) {
+        kap_alert_counts_add_message(h->counts, kap_snap_get_bytes(&r), at_ns);
         return true;
     }
     return kap_history_read_record(&(struct kap_history_reader){ &all, h->counts, count_change, NULL }, at_ns, record);
@@ -144,83 +144,85 @@ static bool recall_counts(void *ctx, int64_t at_ns, struct kap_str record)
 
 /* --- incidents --- */
 
-enum { PROBLEMS_MAX = 20000 }; /* that are read at the start */
-#define PROBLEMS_NS (7 * 24 * KAP_HOUR)
+enum { MAX_RESTORED_ALERTS = 20000 }; /* that are read at the start */
+#define INCIDENT_AGE_NS (7 * 24 * KAP_HOUR)
 
-struct recalling {
+struct incident_loader {
     struct kap_incidents *incidents;
     size_t n;
 };
 
-static bool recall_change(void *ctx, const struct kap_recorded_change *c)
+static bool load_incident_change(void *ctx, const struct kap_recorded_change *c)
 {
-    struct recalling *r = ctx;
+    struct incident_loader *r = ctx;
     r->n += kap_incidents_note(r->incidents, &c->alert);
-    return r->n < PROBLEMS_MAX;
+    return r->n < MAX_RESTORED_ALERTS;
 }
 
-static bool recall_problem(void *ctx, int64_t at_ns, struct kap_str record)
+static bool load_incident_record(void *ctx, int64_t at_ns, struct kap_str record)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
-    struct recalling *r = ctx;
+    struct incident_loader *r = ctx;
     struct kap_snap in;
-    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&in) == PROBLEM) {
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK &&
+        kap_snap_get_byte(&in) == LOCATED_ALERT) {
         (void)kap_incidents_unpack(r->incidents, &in.in, 1);
         return true;
     }
-    return kap_history_read_record(&(struct kap_history_reader){ &all, r, recall_change, NULL }, at_ns, record);
+    return kap_history_read_record(&(struct kap_history_reader){ &all, r, load_incident_change, NULL }, at_ns, record);
 }
 
-static void recall_problems(struct kap_history *h)
+static void restore_incidents(struct kap_history *h)
 {
-    struct recalling r = { .incidents = h->incidents };
-    struct kap_journal *const journals[] = { h->journal, h->copied_places };
+    struct incident_loader r = { .incidents = h->incidents };
+    struct kap_journal *const journals[] = { h->journal, h->copied_locations };
     if (h->journal)
-        kap_journal_read_newest(journals, h->copied_places ? 2 : 1, kap_clock_wall(h->clock) - PROBLEMS_NS,
-                                recall_problem, &r);
+        kap_journal_read_newest(journals, h->copied_locations ? 2 : 1, kap_clock_wall(h->clock) - INCIDENT_AGE_NS,
+                                load_incident_record, &r);
 }
 
 /* A record of another member: a change that this one has missed, or the place of a problem whose task runs there. */
-static void note_copy(void *ctx, int64_t at_ns, struct kap_str record)
+static void on_copy_stored(void *ctx, int64_t at_ns, struct kap_str record)
 {
     const struct kap_history *h = ctx;
-    if (at_ns >= kap_clock_wall(h->clock) - PROBLEMS_NS)
-        (void)recall_problem(&(struct recalling){ .incidents = h->incidents }, at_ns, record);
+    if (at_ns >= kap_clock_wall(h->clock) - INCIDENT_AGE_NS)
+        (void)load_incident_record(&(struct incident_loader){ .incidents = h->incidents }, at_ns, record);
 }
 
-static bool share_place(void *ctx, struct kap_str record, struct kap_buf *out)
+static bool share_location(void *ctx, struct kap_str record, struct kap_buf *out)
 {
     struct kap_snap in;
-    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&in) != PROBLEM)
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) != KAP_OK ||
+        kap_snap_get_byte(&in) != LOCATED_ALERT)
         return false;
     kap_buf_add(out, record);
     return true;
 }
 
 /* Called on the locator's thread. */
-static void keep_place(void *ctx, struct kap_str packed)
+static void save_location(void *ctx, struct kap_str packed)
 {
     struct kap_history *h = ctx;
     KAP_AUTO_BUF struct kap_buf record = { 0 };
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
-    kap_snap_byte(&w, PROBLEM);
+    kap_snap_byte(&w, LOCATED_ALERT);
     kap_buf_add(&record, packed);
     if (h->journal)
         kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_buf_str(&record));
     h->listener.located(h->listener.ctx); /* the leader names the place in its message after a second */
 }
 
-void kap_history_locate(struct kap_history *h, struct kap_engine *engine)
+void kap_history_set_locator_engine(struct kap_history *h, struct kap_engine *engine)
 {
     const struct kap_locator_options opts = {
-        .engine = engine, .incidents = h->incidents, .clock = h->clock, .found = keep_place, .ctx = h
+        .engine = engine, .incidents = h->incidents, .clock = h->clock, .found = save_location, .ctx = h
     };
-    struct kap_locator *now = engine ? kap_locator_new(&opts) : NULL;
+    struct kap_locator *new_locator = engine ? kap_locator_new(&opts) : NULL;
     kap_lock(&h->locator_lock);
-    struct kap_locator *before = h->locator;
-    h->locator = now;
+    struct kap_locator *old_locator = h->locator;
+    h->locator = new_locator;
     kap_unlock(&h->locator_lock);
-    kap_locator_free(before);
+    kap_locator_free(old_locator);
 }
 
 struct kap_incidents *kap_history_incidents(struct kap_history *h)
@@ -228,7 +230,7 @@ struct kap_incidents *kap_history_incidents(struct kap_history *h)
     return h->incidents;
 }
 
-static void note_problem(struct kap_history *h, const struct kap_listed_alert *a)
+static void update_incidents(struct kap_history *h, const struct kap_listed_alert *a)
 {
     if (a->ntopics == 0 || !kap_incidents_note_present(h->incidents, a))
         return;
@@ -254,8 +256,8 @@ static void add_value(struct kap_json *j, const struct kap_kv *kv)
 }
 
 /* Called on the thread that logs, which must not wait. */
-static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
-                    const struct kap_kv *kvs)
+static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                        const struct kap_kv *kvs)
 {
     static const char *const wanted[] = { "cluster", "run", "load" };
     static const char *const levels[] = { "debug", "info", "warn", "error", "off" };
@@ -276,9 +278,9 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
     kap_snap_byte(&w, NOTE);
     kap_snap_i64(&w, time_ns); /* the time is stored, as the line is written later */
-    put(&w, kap_str(levels[level]));
-    put(&w, kap_str(msg));
-    put(&w, kap_buf_str(&fields));
+    put_string(&w, kap_str(levels[level]));
+    put_string(&w, kap_str(msg));
+    put_string(&w, kap_buf_str(&fields));
     kap_lock(&h->notes.lock);
     if (h->notes.n < NOTES_MAX) {
         kap_buf_addn(&h->notes.lines, &record.n, sizeof record.n);
@@ -289,7 +291,7 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
 }
 
 /* Writes the queued lines. Called on any other thread. */
-static void keep_notes(struct kap_history *h)
+static void write_notes(struct kap_history *h)
 {
     kap_lock(&h->notes.lock);
     struct kap_buf lines = h->notes.lines;
@@ -307,14 +309,14 @@ static void keep_notes(struct kap_history *h)
 
 void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const struct kap_history_note *n), void *ctx)
 {
-    keep_notes(h);
+    write_notes(h);
     if (h->journal)
-        kap_journal_read_newest(&h->journal, 1, 0, read_note, &(struct reading){ ctx, fn });
+        kap_journal_read_newest(&h->journal, 1, 0, read_note, &(struct note_reader){ ctx, fn });
 }
 
 /* --- the feed --- */
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
+static void put_json_text(struct kap_json *j, const char *key, struct kap_str s)
 {
     kap_json_key(j, key);
     kap_json_str(j, s);
@@ -326,12 +328,12 @@ static void report_change(struct kap_history *h, const struct kap_listed_alert *
     struct kap_json j;
     kap_json_init(&j, &entry, false);
     kap_json_object(&j);
-    text(&j, "topic", kap_sym_str(a->topics[0]));
-    text(&j, "id", a->id);
-    text(&j, "task", a->task);
-    text(&j, "level", kap_str(kap_level_name(a->level)));
-    text(&j, "previous", kap_str(kap_level_name(a->previous)));
-    text(&j, "message", a->message);
+    put_json_text(&j, "topic", kap_sym_str(a->topics[0]));
+    put_json_text(&j, "id", a->id);
+    put_json_text(&j, "task", a->task);
+    put_json_text(&j, "level", kap_str(kap_level_name(a->level)));
+    put_json_text(&j, "previous", kap_str(kap_level_name(a->previous)));
+    put_json_text(&j, "message", a->message);
     kap_json_object_end(&j);
     h->listener.changed(h->listener.ctx, KAP_CHANGE_ALERTS, kap_buf_str(&entry));
 }
@@ -353,18 +355,18 @@ void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert
 {
     if (a->ntopics && kap_history_is_watched(h))
         report_change(h, a);
-    note_problem(h, a);
+    update_incidents(h, a);
     if (stored)
-        kap_alert_counts_known(h->counts, a->task, a->time_ns);
+        kap_alert_counts_add_existing(h->counts, a->task, a->time_ns);
     else
-        kap_alert_counts_changed(h->counts, a->task, a->level, a->changed_ns, a->time_ns - a->open_ns);
-    if (stored || !h->chapters || a->ntopics == 0)
+        kap_alert_counts_add_change(h->counts, a->task, a->level, a->changed_ns, a->time_ns - a->open_ns);
+    if (stored || !h->blocks || a->ntopics == 0)
         return;
-    kap_history_blocks_add_change(h->chapters, a, silenced, a->changed_ns);
-    if (!kap_alert_counts_is_due(h->counts, a->changed_ns))
+    kap_history_blocks_add_change(h->blocks, a, silenced, a->changed_ns);
+    if (!kap_alert_counts_is_save_due(h->counts, a->changed_ns))
         return;
-    kap_history_blocks_end(h->chapters); /* changes are reported one at a time, so none comes in between */
-    kap_alert_counts_write(h->counts, a->changed_ns, keep_counts, h);
+    kap_history_blocks_end_block(h->blocks); /* changes are reported one at a time, so none comes in between */
+    kap_alert_counts_write(h->counts, a->changed_ns, save_counts_part, h);
 }
 
 bool kap_history_is_watched(struct kap_history *h)
@@ -381,10 +383,10 @@ void kap_history_report_result(struct kap_history *h, struct kap_str id, const s
     struct kap_json j;
     kap_json_init(&j, &entry, false);
     kap_json_object(&j);
-    text(&j, "topic", kap_sym_str(t->topic));
-    text(&j, "id", id);
-    text(&j, "handler", kap_sym_str(t->handler));
-    text(&j, "result", kap_str(results[t->result]));
+    put_json_text(&j, "topic", kap_sym_str(t->topic));
+    put_json_text(&j, "id", id);
+    put_json_text(&j, "handler", kap_sym_str(t->handler));
+    put_json_text(&j, "result", kap_str(results[t->result]));
     kap_json_object_end(&j);
     h->listener.changed(h->listener.ctx, KAP_CHANGE_DELIVERIES, kap_buf_str(&entry));
 }
@@ -392,20 +394,20 @@ void kap_history_report_result(struct kap_history *h, struct kap_str id, const s
 int64_t kap_history_flush(struct kap_history *h)
 {
     struct kap_error err;
-    const int64_t again_ms = h->chapters ? kap_history_blocks_tick(h->chapters, kap_clock_wall(h->clock)) : 0;
-    keep_notes(h);
-    kap_message_texts_flush(h->sent);
+    const int64_t again_ms = h->blocks ? kap_history_blocks_tick(h->blocks, kap_clock_wall(h->clock)) : 0;
+    write_notes(h);
+    kap_message_texts_flush(h->message_texts);
     const bool fails = h->journal && kap_journal_flush(h->journal, &err) != KAP_OK;
-    if (fails && !h->journal_fails)
+    if (fails && !h->has_flush_failed)
         kap_log(KAP_LOG_WARN, "alert", "cannot write the history of alerts, it is kept in memory",
                 kap_kv_s("err", err.msg));
-    h->journal_fails = fails;
+    h->has_flush_failed = fails;
     return again_ms;
 }
 
 /* --- handlers --- */
 
-static void keep_text(char **to, struct kap_str *view, struct kap_str s)
+static void set_owned_text(char **to, struct kap_str *view, struct kap_str s)
 {
     if (*to && kap_str_is(s, *to)) { /* the usual case */
         *view = kap_strn(*to, s.n);
@@ -416,11 +418,11 @@ static void keep_text(char **to, struct kap_str *view, struct kap_str s)
     *view = kap_strn(*to, s.n);
 }
 
-static void stats_free(struct handler_stats *f)
+static void free_handler_stats(struct handler_stats *f)
 {
     kap_free(f->topic);
     kap_free(f->handler);
-    kap_free(f->answer);
+    kap_free(f->response);
     kap_free(f->error);
     kap_free(f);
 }
@@ -438,12 +440,12 @@ void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, str
     if (f && h->latest == f)
         h->latest = NULL;
     if (f)
-        stats_free(f);
+        free_handler_stats(f);
     kap_unlock(&h->lock);
 }
 
 /* With the lock held. */
-static struct handler_stats *stats_of(struct kap_history *h, struct kap_str topic, struct kap_str handler)
+static struct handler_stats *find_or_add_stats(struct kap_history *h, struct kap_str topic, struct kap_str handler)
 {
     if (h->latest && kap_str_is(handler, h->latest->handler) && kap_str_is(topic, h->latest->topic))
         return h->latest;
@@ -462,7 +464,7 @@ static struct handler_stats *stats_of(struct kap_history *h, struct kap_str topi
     return h->latest = f;
 }
 
-static void count(struct handler_stats *f, int64_t at_ns, bool sent)
+static void count_delivery(struct handler_stats *f, int64_t at_ns, bool sent)
 {
     const int64_t number = at_ns / KAP_HOUR;
     struct hour *h = &f->hours[number % HOURS];
@@ -472,46 +474,46 @@ static void count(struct handler_stats *f, int64_t at_ns, bool sent)
     h->given_up += !sent;
 }
 
-static struct kap_str shortened(struct kap_str s)
+static struct kap_str truncate_text(struct kap_str s)
 {
-    return kap_strn(s.p, KAP_MIN(s.n, (size_t)ANSWER_BYTES));
+    return kap_strn(s.p, KAP_MIN(s.n, (size_t)MAX_TEXT_BYTES));
 }
 
 /* With the lock held. */
-static void take_outcome(struct kap_history *h, const struct kap_dispatch_try *t, const struct kap_dispatch_outcome *o,
-                         int64_t at_ns)
+static void record_outcome(struct kap_history *h, const struct kap_dispatch_attempt *t,
+                           const struct kap_dispatch_outcome *o, int64_t at_ns)
 {
     const struct kap_recorded_delivery d = { .topic = o->ev->topic,
                                              .event = o->ev->id,
                                              .handler = o->handler,
                                              .kind = kap_str(t->kind ? t->kind : ""),
-                                             .message = shortened(o->ev->message),
+                                             .message = truncate_text(o->ev->message),
                                              .level = o->ev->level,
                                              .time_ns = o->ev->time_ns,
-                                             .since_ns = o->born_ns,
+                                             .since_ns = o->arrived_ns,
                                              .attempts = o->attempts,
                                              .sent = o->verdict == KAP_SENT,
                                              .last = { .at_ns = at_ns,
                                                        .took_ns = t->took_ns,
                                                        .status = (int)t->status,
-                                                       .answer = shortened(t->answer),
+                                                       .answer = truncate_text(t->response),
                                                        .error = kap_str(o->error ? o->error : "") } };
-    struct handler_stats *f = stats_of(h, d.topic, d.handler);
-    const struct kap_str answer = d.last.answer, error = d.last.error;
+    struct handler_stats *f = find_or_add_stats(h, d.topic, d.handler);
+    const struct kap_str response = d.last.answer, error = d.last.error;
     f->last = d.last;
-    keep_text(&f->answer, &f->last.answer, answer);
-    keep_text(&f->error, &f->last.error, error);
-    f->failing_ns = d.sent ? 0 : f->failing_ns ? f->failing_ns : at_ns;
+    set_owned_text(&f->response, &f->last.answer, response);
+    set_owned_text(&f->error, &f->last.error, error);
+    f->failing_since_ns = d.sent ? 0 : f->failing_since_ns ? f->failing_since_ns : at_ns;
     if (o->verdict != KAP_RETRY)
-        count(f, at_ns, d.sent);
-    if (o->verdict != KAP_RETRY && h->chapters)
-        kap_history_blocks_add_delivery(h->chapters, &d);
+        count_delivery(f, at_ns, d.sent);
+    if (o->verdict != KAP_RETRY && h->blocks)
+        kap_history_blocks_add_delivery(h->blocks, &d);
     if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
-        kap_message_texts_add(h->sent, t, o, at_ns);
+        kap_message_texts_add(h->message_texts, t, o, at_ns);
 }
 
 /* A message may be about thousands of alerts, most of them of few tasks. */
-static bool is_first_of_task(const struct kap_dispatch_try *t, size_t i)
+static bool is_first_of_task(const struct kap_dispatch_attempt *t, size_t i)
 {
     const struct kap_str task = t->outcomes[i].ev->task;
     for (size_t k = 0; k < i; k++)
@@ -523,24 +525,24 @@ static bool is_first_of_task(const struct kap_dispatch_try *t, size_t i)
 /* A message about alerts of the task reached people. */
 static void count_message(struct kap_history *h, struct kap_str task, int64_t at_ns)
 {
-    kap_alert_counts_notified(h->counts, task, at_ns);
+    kap_alert_counts_add_message(h->counts, task, at_ns);
     if (!h->journal)
         return;
     KAP_AUTO_BUF struct kap_buf record = { 0 };
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
-    kap_snap_byte(&w, MESSAGE);
+    kap_snap_byte(&w, NOTIFIED_TASK);
     kap_snap_bytes(&w, task);
     kap_journal_add(h->journal, at_ns, kap_buf_str(&record));
 }
 
-void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_try *t)
+void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_attempt *t)
 {
     const int64_t at_ns = kap_clock_wall(h->clock);
     kap_lock(&h->lock);
     for (size_t i = 0; i < t->n; i++)
-        take_outcome(h, t, &t->outcomes[i], at_ns);
+        record_outcome(h, t, &t->outcomes[i], at_ns);
     kap_unlock(&h->lock);
-    for (size_t i = 0; i < t->n && t->to_people; i++)
+    for (size_t i = 0; i < t->n && t->notifies_people; i++)
         if (t->outcomes[i].verdict == KAP_SENT && is_first_of_task(t, i))
             count_message(h, t->outcomes[i].ev->task, at_ns);
 }
@@ -554,9 +556,10 @@ void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const
     kap_lock(&h->lock);
     while (kap_map_next(h->handlers, &i, NULL, &value)) {
         const struct handler_stats *f = value;
-        struct kap_handler_health out = {
-            .topic = kap_str(f->topic), .handler = kap_str(f->handler), .last = f->last, .failing_ns = f->failing_ns
-        };
+        struct kap_handler_health out = { .topic = kap_str(f->topic),
+                                          .handler = kap_str(f->handler),
+                                          .last = f->last,
+                                          .failing_since_ns = f->failing_since_ns };
         for (size_t k = 0; k < HOURS; k++)
             if (f->hours[k].number >= first && f->hours[k].number < first + HOURS)
                 out.hours[f->hours[k].number - first] = (struct kap_history_hour){ f->hours[k].sent,
@@ -568,25 +571,25 @@ void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const
 
 /* --- life --- */
 
-static bool count_stored(void *ctx, const struct kap_recorded_delivery *d)
+static bool restore_handler_stats(void *ctx, const struct kap_recorded_delivery *d)
 {
-    struct handler_stats *f = stats_of(ctx, d->topic, d->handler);
-    count(f, d->last.at_ns, d->sent);
+    struct handler_stats *f = find_or_add_stats(ctx, d->topic, d->handler);
+    count_delivery(f, d->last.at_ns, d->sent);
     if (f->last.at_ns)
         return true; /* the newest record is read first */
     f->last = d->last;
-    keep_text(&f->answer, &f->last.answer, d->last.answer);
-    keep_text(&f->error, &f->last.error, d->last.error);
-    f->failing_ns = d->sent ? 0 : d->last.at_ns;
+    set_owned_text(&f->response, &f->last.answer, d->last.answer);
+    set_owned_text(&f->error, &f->last.error, d->last.error);
+    f->failing_since_ns = d->sent ? 0 : d->last.at_ns;
     return true;
 }
 
 /* NULL: it cannot be used, which is logged. `part`: it gets this fraction of [alert] history-size. */
 static struct kap_journal *open_journal(const struct kap_history *h, const struct kap_config_alert *alert,
-                                        const char *data_dir, const char *name, unsigned part)
+                                        const char *data_dir, const char *name, unsigned divisor)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", data_dir, name);
-    const struct kap_journal_options options = { folder, (uint64_t)alert->history_size / part, alert->history_age_ns,
+    const struct kap_journal_options options = { folder, (uint64_t)alert->history_size / divisor, alert->history_age_ns,
                                                  h->clock };
     struct kap_journal *journal = NULL;
     struct kap_error err;
@@ -610,23 +613,23 @@ struct kap_history *kap_history_new(const struct kap_config *config, const struc
         h->texts = open_journal(h, alert, data_dir, "history/sent", 4);
         h->copied_deliveries = open_journal(h, alert, data_dir, "history/copies", 2);
         h->copied_texts = open_journal(h, alert, data_dir, "history/sent-copies", 8);
-        h->copied_places = open_journal(h, alert, data_dir, "history/places", 8);
+        h->copied_locations = open_journal(h, alert, data_dir, "history/places", 8);
     }
     if (h->texts)
-        h->sent = kap_message_texts_new(h->texts, h->copied_texts);
+        h->message_texts = kap_message_texts_new(h->texts, h->copied_texts);
     h->counts = kap_alert_counts_new();
     h->incidents = kap_incidents_new();
     kap_mutex_init(&h->locator_lock, "history/history:locator");
     if (h->journal) {
-        h->chapters = kap_history_blocks_new(h->journal, h->copied_deliveries, self);
-        kap_journal_read(h->journal, 0, recall_counts, h);
+        h->blocks = kap_history_blocks_new(h->journal, h->copied_deliveries, self);
+        kap_journal_read(h->journal, 0, restore_counts, h);
     }
     kap_mutex_init(&h->notes.lock, "history/history:notes");
-    kap_log_keep(on_line, h);
+    kap_log_keep(on_log_line, h);
     const int64_t now_ns = kap_clock_wall(clock);
     kap_history_read(h, &(struct kap_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, h,
-                     NULL, count_stored);
-    recall_problems(h);
+                     NULL, restore_handler_stats);
+    restore_incidents(h);
     return h;
 }
 
@@ -637,14 +640,14 @@ void kap_history_free(struct kap_history *h)
     size_t i = 0;
     void *value;
     kap_log_keep(NULL, NULL);
-    keep_notes(h);
-    kap_history_blocks_free(h->chapters);
+    write_notes(h);
+    kap_history_blocks_free(h->blocks);
     if (h->journal)
-        kap_alert_counts_write(h->counts, kap_clock_wall(h->clock), keep_counts, h);
+        kap_alert_counts_write(h->counts, kap_clock_wall(h->clock), save_counts_part, h);
     kap_alert_counts_free(h->counts);
-    kap_message_texts_free(h->sent);
+    kap_message_texts_free(h->message_texts);
     while (kap_map_next(h->handlers, &i, NULL, &value)) {
-        stats_free(value);
+        free_handler_stats(value);
     }
     kap_map_free(h->handlers);
     kap_incidents_free(h->incidents);
@@ -653,24 +656,26 @@ void kap_history_free(struct kap_history *h)
     kap_journal_close(h->texts);
     kap_journal_close(h->copied_deliveries);
     kap_journal_close(h->copied_texts);
-    kap_journal_close(h->copied_places);
+    kap_journal_close(h->copied_locations);
     kap_buf_done(&h->scratch);
     kap_mutex_destroy(&h->lock);
     kap_free(h);
 }
 
-void kap_history_record_sets(struct kap_history *h, struct kap_record_set sets[KAP_RECORD_KINDS])
+void kap_history_get_record_sets(struct kap_history *h, struct kap_record_set sets[KAP_RECORD_KINDS])
 {
-    if (!h->chapters)
+    if (!h->blocks)
         return;
-    sets[KAP_RECORDS_CHANGES] = kap_history_blocks_changes(h->chapters);
-    sets[KAP_RECORDS_CHANGES].stored = note_copy;
+    sets[KAP_RECORDS_CHANGES] = kap_history_blocks_changes(h->blocks);
+    sets[KAP_RECORDS_CHANGES].on_stored = on_copy_stored;
     sets[KAP_RECORDS_CHANGES].stored_ctx = h;
-    if (h->copied_places)
-        sets[KAP_RECORDS_PLACES] = (struct kap_record_set){
-            .own = h->journal, .copies = h->copied_places, .share = share_place, .stored = note_copy, .stored_ctx = h
-        };
-    sets[KAP_RECORDS_DELIVERIES] = kap_history_blocks_deliveries(h->chapters);
+    if (h->copied_locations)
+        sets[KAP_RECORDS_LOCATIONS] = (struct kap_record_set){ .own = h->journal,
+                                                               .copies = h->copied_locations,
+                                                               .share = share_location,
+                                                               .on_stored = on_copy_stored,
+                                                               .stored_ctx = h };
+    sets[KAP_RECORDS_DELIVERIES] = kap_history_blocks_deliveries(h->blocks);
     if (h->texts && h->copied_texts)
         sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = h->texts, .copies = h->copied_texts };
 }
@@ -678,7 +683,7 @@ void kap_history_record_sets(struct kap_history *h, struct kap_record_set sets[K
 void kap_history_read_messages(struct kap_history *h, const struct kap_history_query *q,
                                bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
 {
-    kap_message_texts_read(h->sent, q, fn, ctx);
+    kap_message_texts_read(h->message_texts, q, fn, ctx);
 }
 
 void kap_history_each_task(struct kap_history *h, void (*fn)(void *ctx, const struct kap_history_task *t), void *ctx)

@@ -34,7 +34,7 @@ bool kap_history_is_watched(struct kap_history *h); /* a web page has the stream
 /* Returns the milliseconds until the next call; 0: none. */
 int64_t kap_history_flush(struct kap_history *h);
 /* An attempt to deliver has ended. */
-void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_try *t);
+void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_attempt *t);
 /* A handler was removed. */
 void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, struct kap_str handler);
 
@@ -42,11 +42,11 @@ void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, str
 void kap_history_report_definition(struct kap_history *h, bool is_silence, bool is_handler, struct kap_str id);
 
 /* From now on the places of alerts are looked for in the engine's data; NULL: not any more. */
-void kap_history_locate(struct kap_history *h, struct kap_engine *engine);
+void kap_history_set_locator_engine(struct kap_history *h, struct kap_engine *engine);
 struct kap_incidents *kap_history_incidents(struct kap_history *h);
 
 /* Sets the kinds of records that the history has. */
-void kap_history_record_sets(struct kap_history *h, struct kap_record_set sets[KAP_RECORD_KINDS]);
+void kap_history_get_record_sets(struct kap_history *h, struct kap_record_set sets[KAP_RECORD_KINDS]);
 
 /* These call a function with each entry, the newest first, until it returns false. `change` or `delivery` may be NULL. */
 void kap_history_read(struct kap_history *h, const struct kap_history_query *q, void *ctx,
@@ -56,7 +56,7 @@ void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const s
 void kap_history_read_messages(struct kap_history *h, const struct kap_history_query *q,
                                bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx);
 
-int64_t kap_history_known_since(struct kap_history *h); /* 0: nothing is known */
+int64_t kap_history_get_oldest_time(struct kap_history *h); /* 0: nothing is known */
 void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const struct kap_handler_health *f),
                               void *ctx);
 void kap_history_each_task(struct kap_history *h, void (*fn)(void *ctx, const struct kap_history_task *t), void *ctx);

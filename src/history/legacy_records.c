@@ -3,13 +3,13 @@
 
 #include "stream/runtime/snapshot.h"
 
-enum { OLDEST = 1, NEWEST = 2, LONG = 255, TAGS_MAX = 255 };
-enum record { LEVEL = 1, DELIVERY };
+enum { OLDEST_VERSION = 1, NEWEST_VERSION = 2, LONG_STRING = 255, TAGS_MAX = 255 };
+enum record { CHANGE = 1, DELIVERY };
 
-struct kap_str kap_history_text(struct kap_snap *r)
+struct kap_str kap_history_read_string(struct kap_snap *r)
 {
-    const size_t n = r->version == 1 ? LONG : kap_snap_get_byte(r);
-    if (n == LONG)
+    const size_t n = r->version == 1 ? LONG_STRING : kap_snap_get_byte(r);
+    if (n == LONG_STRING)
         return kap_snap_get_bytes(r);
     r->bad = r->bad || n > r->in.n;
     if (r->bad)
@@ -31,42 +31,42 @@ static const struct kap_tags *get_tags(struct kap_snap *r)
         return kap_snap_get_tags(r);
     const size_t n = get_count(r);
     for (size_t i = 0; i < n; i++) {
-        v[i].key = kap_sym(kap_history_text(r));
-        v[i].val = kap_history_text(r);
+        v[i].key = kap_sym(kap_history_read_string(r));
+        v[i].val = kap_history_read_string(r);
     }
     return kap_tags_new(v, n);
 }
 
-static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
+static bool read_change(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
     struct kap_recorded_change c = { .at_ns = at_ns };
     struct kap_listed_alert *a = &c.alert;
     struct kap_field fields[KAP_LISTED_FIELDS];
-    const struct kap_str topic = kap_history_text(r);
-    a->id = kap_history_text(r);
-    a->task = kap_history_text(r);
-    if (!kap_history_fits(rd->q->event, a->id) || !kap_history_fits(rd->q->task, a->task) ||
-        !kap_history_fits(rd->q->topic, topic) || r->bad)
+    const struct kap_str topic = kap_history_read_string(r);
+    a->id = kap_history_read_string(r);
+    a->task = kap_history_read_string(r);
+    if (!kap_history_matches(rd->q->event, a->id) || !kap_history_matches(rd->q->task, a->task) ||
+        !kap_history_matches(rd->q->topic, topic) || r->bad)
         return true;
     a->topics[a->ntopics++] = kap_sym(topic);
-    a->node = kap_history_text(r);
+    a->node = kap_history_read_string(r);
     a->level = (enum kap_level)(kap_snap_get_byte(r) & 3);
     a->previous = (enum kap_level)(kap_snap_get_byte(r) & 3);
     a->worst = (enum kap_level)(kap_snap_get_byte(r) & 3);
     c.silenced = kap_snap_get_byte(r) != 0;
     a->time_ns = kap_snap_get_i64(r);
     a->open_ns = kap_snap_get_i64(r);
-    a->name = kap_history_text(r);
-    a->message = kap_history_text(r);
+    a->name = kap_history_read_string(r);
+    a->message = kap_history_read_string(r);
     a->tags = get_tags(r);
     a->fields = fields;
     for (size_t n = get_count(r); n > 0 && a->nfields < KAP_LISTED_FIELDS && !r->bad; n--) {
-        fields[a->nfields].key = kap_sym(kap_history_text(r));
+        fields[a->nfields].key = kap_sym(kap_history_read_string(r));
         fields[a->nfields++].v = kap_snap_get_value(r);
     }
     a->by_ns = kap_snap_get_i64(r);
-    a->by = kap_history_text(r);
-    a->note = kap_history_text(r);
+    a->by = kap_history_read_string(r);
+    a->note = kap_history_read_string(r);
     const bool more = r->bad || rd->change(rd->ctx, &c);
     kap_tags_unref(a->tags);
     return more;
@@ -75,13 +75,13 @@ static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struc
 static bool read_delivery(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
     struct kap_recorded_delivery d = { .last.at_ns = at_ns };
-    d.topic = kap_history_text(r);
-    d.event = kap_history_text(r);
-    d.handler = kap_history_text(r);
-    if (!kap_history_fits(rd->q->event, d.event) || !kap_history_fits(rd->q->handler, d.handler) ||
-        !kap_history_fits(rd->q->topic, d.topic) || r->bad)
+    d.topic = kap_history_read_string(r);
+    d.event = kap_history_read_string(r);
+    d.handler = kap_history_read_string(r);
+    if (!kap_history_matches(rd->q->event, d.event) || !kap_history_matches(rd->q->handler, d.handler) ||
+        !kap_history_matches(rd->q->topic, d.topic) || r->bad)
         return true;
-    d.kind = kap_history_text(r);
+    d.kind = kap_history_read_string(r);
     d.level = (enum kap_level)(kap_snap_get_byte(r) & 3);
     d.sent = kap_snap_get_byte(r) != 0;
     d.time_ns = kap_snap_get_i64(r);
@@ -89,19 +89,19 @@ static bool read_delivery(const struct kap_history_reader *rd, int64_t at_ns, st
     d.last.took_ns = kap_snap_get_i64(r);
     d.attempts = kap_snap_get_u64(r);
     d.last.status = (int)kap_snap_get_i64(r);
-    d.message = kap_history_text(r);
-    d.last.answer = kap_history_text(r);
-    d.last.error = kap_history_text(r);
+    d.message = kap_history_read_string(r);
+    d.last.answer = kap_history_read_string(r);
+    d.last.error = kap_history_read_string(r);
     return r->bad || rd->delivery(rd->ctx, &d);
 }
 
-bool kap_history_read_single(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record)
+bool kap_history_read_legacy(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record)
 {
     struct kap_snap r;
-    if (time_ns >= rd->q->to_ns || kap_snap_reader_since(&r, record, OLDEST, NEWEST, NULL) != KAP_OK)
+    if (time_ns >= rd->q->to_ns || kap_snap_reader_since(&r, record, OLDEST_VERSION, NEWEST_VERSION, NULL) != KAP_OK)
         return true;
     const uint8_t kind = kap_snap_get_byte(&r);
-    if (kind == LEVEL && rd->change)
-        return read_level(rd, time_ns, &r);
+    if (kind == CHANGE && rd->change)
+        return read_change(rd, time_ns, &r);
     return kind == DELIVERY && rd->delivery ? read_delivery(rd, time_ns, &r) : true;
 }

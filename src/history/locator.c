@@ -11,27 +11,27 @@
 
 #define SURVEY_NS (4 * KAP_MINUTE) /* silent series stay in the engine's cache for at least 5 minutes */
 #define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
-#define GATHER_MAX_NS \
-    (250 * KAP_MS)              /* but a message about many alerts, which leaves after a second, names their place */
-#define PROBLEM_NS KAP_MS       /* the rest after each problem, as all members store it and read it again */
-#define COUNTED_NS (10 * KAP_S) /* how long the number of hosts of a task is used again */
+#define MAX_PAUSE_NS \
+    (250 * KAP_MS)                /* but a message about many alerts, which leaves after a second, names their place */
+#define PAUSE_PER_ALERT_NS KAP_MS /* the rest after each problem, as all members store it and read it again */
+#define HOST_COUNTS_TTL_NS (10 * KAP_S) /* how long the number of hosts of a task is used again */
 /* BUSY: the part of the time, 1 in 10, that the work may take. */
-enum { BUSY = 10, HOSTS_MAX = 200000, LEAST = 3 };
+enum { PAUSE_FACTOR = 10, HOSTS_MAX = 200000, MIN_LOCATION_HOSTS = 3 };
 
-struct watched { /* the hosts of a task */
+struct host_counts { /* the hosts of a task */
     int64_t at_ns;
     uint32_t hosts;
-    struct kap_map *places; /* number of hosts by tag and value, as a pointer */
+    struct kap_map *by_location; /* number of hosts by tag and value, as a pointer */
 };
 
 struct kap_locator {
     struct kap_locator_options opts;
     struct kap_timer timer;
-    _Atomic bool is_wanted;
+    _Atomic bool has_new_alerts;
     /* only the timer uses these */
-    int64_t rests_until_ns;
+    int64_t paused_until_ns;
     struct kap_inventory *inventory;
-    struct kap_map *watched; /* by task and tag */
+    struct kap_map *counts_by_task; /* by task and tag */
     struct kap_buf key;
     int64_t surveyed_ns, survey_took_ns;
 };
@@ -49,7 +49,7 @@ static void end_survey(void *ctx)
     kap_inventory_end(l->inventory, kap_clock_mono(l->opts.clock));
 }
 
-static void survey(struct kap_locator *l)
+static void run_survey(struct kap_locator *l)
 {
     const int64_t begun_ns = kap_clock_mono(l->opts.clock);
     kap_inventory_begin(l->inventory);
@@ -58,7 +58,7 @@ static void survey(struct kap_locator *l)
     l->survey_took_ns = l->surveyed_ns - begun_ns;
 }
 
-static int64_t until_survey(const struct kap_locator *l)
+static int64_t get_ns_until_survey(const struct kap_locator *l)
 {
     return l->surveyed_ns + SURVEY_NS - kap_clock_mono(l->opts.clock);
 }
@@ -67,107 +67,109 @@ static int64_t until_survey(const struct kap_locator *l)
 static bool may_survey(const struct kap_locator *l)
 {
     return !l->survey_took_ns ||
-           kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(BUSY * l->survey_took_ns, KAP_S);
+           kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(PAUSE_FACTOR * l->survey_took_ns, KAP_S);
 }
 
 /* --- the hosts that a task watches --- */
 
-struct hosts {
+struct host_set {
     const struct kap_sym *tag;
-    struct kap_map *all; /* a set */
+    struct kap_map *names; /* a set */
 };
 
 static bool add_host(void *ctx, const struct kap_tags *group)
 {
-    const struct hosts *h = ctx;
+    const struct host_set *h = ctx;
     const struct kap_str *name = kap_tags_get(group, h->tag);
-    if (name && name->n && kap_map_len(h->all) < HOSTS_MAX && !kap_map_get(h->all, *name))
-        (void)kap_map_put(h->all, *name, (void *)1);
+    if (name && name->n && kap_map_len(h->names) < HOSTS_MAX && !kap_map_get(h->names, *name))
+        (void)kap_map_put(h->names, *name, (void *)1);
     return true;
 }
 
-static struct kap_str key_of(struct kap_buf *b, struct kap_str a, struct kap_str c)
+static struct kap_str make_key(struct kap_buf *b, struct kap_str first, struct kap_str second)
 {
     kap_buf_reset(b);
-    kap_buf_add(b, a);
+    kap_buf_add(b, first);
     kap_buf_addc(b, '\0');
-    kap_buf_add(b, c);
+    kap_buf_add(b, second);
     return kap_buf_str(b);
 }
 
-static uint32_t hosts_at(const struct kap_map *places, struct kap_str place)
+static uint32_t get_host_count(const struct kap_map *by_location, struct kap_str location)
 {
-    return (uint32_t)(uintptr_t)kap_map_get(places, place);
+    return (uint32_t)(uintptr_t)kap_map_get(by_location, location);
 }
 
-static void count_places(struct kap_locator *l, struct watched *w, const struct hosts *h)
+static void count_by_location(struct kap_locator *l, struct host_counts *w, const struct host_set *h)
 {
     size_t i = 0;
     struct kap_str host;
-    while (kap_map_next(h->all, &i, &host, NULL)) {
+    while (kap_map_next(h->names, &i, &host, NULL)) {
         const struct kap_tags *tags = kap_inventory_find(l->inventory, h->tag, host);
         for (uint32_t t = 0; tags && t < tags->n; t++) {
-            const struct kap_str place = key_of(&l->key, kap_sym_str(tags->v[t].key), tags->v[t].val);
-            (void)kap_map_put(w->places, place, (void *)((uintptr_t)hosts_at(w->places, place) + 1));
+            const struct kap_str location = make_key(&l->key, kap_sym_str(tags->v[t].key), tags->v[t].val);
+            (void)kap_map_put(w->by_location, location,
+                              (void *)((uintptr_t)get_host_count(w->by_location, location) + 1));
         }
     }
 }
 
-static void free_watched(struct watched *w)
+static void free_host_counts(struct host_counts *w)
 {
-    kap_map_free(w->places);
+    kap_map_free(w->by_location);
     kap_free(w);
 }
 
 /* NULL: the task does not run here. */
-static const struct watched *watched_by(struct kap_locator *l, const struct kap_sym *task, const struct kap_sym *tag)
+static const struct host_counts *get_host_counts(struct kap_locator *l, const struct kap_sym *task,
+                                                 const struct kap_sym *tag)
 {
     const int64_t now_ns = kap_clock_mono(l->opts.clock);
-    struct watched *w = kap_map_get(l->watched, key_of(&l->key, kap_sym_str(task), kap_sym_str(tag)));
-    if (w && now_ns - w->at_ns < COUNTED_NS && w->at_ns >= l->surveyed_ns)
+    struct host_counts *w = kap_map_get(l->counts_by_task, make_key(&l->key, kap_sym_str(task), kap_sym_str(tag)));
+    if (w && now_ns - w->at_ns < HOST_COUNTS_TTL_NS && w->at_ns >= l->surveyed_ns)
         return w;
-    struct hosts hosts = { tag, kap_map_new() };
-    const struct kap_watched_query which = { .node = KAP_STR(""), .fits = add_host, .ctx = &hosts };
+    struct host_set hosts = { tag, kap_map_new() };
+    const struct kap_watched_query which = { .node = KAP_STR(""), .matches = add_host, .ctx = &hosts };
     size_t groups;
-    if (kap_engine_watched(l->opts.engine, kap_sym_str(task), &which, &groups, NULL) != KAP_OK) {
-        kap_map_free(hosts.all);
+    if (kap_engine_count_watched(l->opts.engine, kap_sym_str(task), &which, &groups, NULL) != KAP_OK) {
+        kap_map_free(hosts.names);
         return NULL;
     }
-    struct watched *now = KAP_NEW(struct watched);
-    *now = (struct watched){ now_ns, (uint32_t)kap_map_len(hosts.all), kap_map_new() };
-    count_places(l, now, &hosts);
-    kap_map_free(hosts.all);
-    w = kap_map_put(l->watched, key_of(&l->key, kap_sym_str(task), kap_sym_str(tag)), now);
+    struct host_counts *counts = KAP_NEW(struct host_counts);
+    *counts = (struct host_counts){ now_ns, (uint32_t)kap_map_len(hosts.names), kap_map_new() };
+    count_by_location(l, counts, &hosts);
+    kap_map_free(hosts.names);
+    w = kap_map_put(l->counts_by_task, make_key(&l->key, kap_sym_str(task), kap_sym_str(tag)), counts);
     if (w)
-        free_watched(w);
-    return now;
+        free_host_counts(w);
+    return counts;
 }
 
-static void forget_watched(struct kap_locator *l, bool all)
+static void drop_host_counts(struct kap_locator *l, bool all)
 {
     const int64_t now_ns = kap_clock_mono(l->opts.clock);
     size_t i = 0;
     struct kap_str key;
     void *w;
-    while (kap_map_next(l->watched, &i, &key, &w)) {
-        if (!all && now_ns - ((const struct watched *)w)->at_ns < COUNTED_NS)
+    while (kap_map_next(l->counts_by_task, &i, &key, &w)) {
+        if (!all && now_ns - ((const struct host_counts *)w)->at_ns < HOST_COUNTS_TTL_NS)
             continue;
-        (void)kap_map_del(l->watched, key);
-        free_watched(w);
+        (void)kap_map_del(l->counts_by_task, key);
+        free_host_counts(w);
     }
 }
 
 /* --- new problems --- */
 
-struct found {
+struct alert_list {
     struct kap_arena *arena;
     struct kap_incident_alert *v;
     size_t n, cap;
 };
 
-static void add_problem(void *ctx, const struct kap_incident_alert *p)
+static void copy_alert(void *ctx, const struct kap_incident_alert *p)
 {
-    struct found *f = ctx;
+    struct alert_list *f = ctx;
     KAP_GROW(f->v, f->cap, f->n + 1);
     struct kap_incident_alert *copy = &f->v[f->n++];
     *copy = *p;
@@ -175,11 +177,11 @@ static void add_problem(void *ctx, const struct kap_incident_alert *p)
     copy->host = kap_arena_str(f->arena, p->host);
     copy->by = copy->note = KAP_STR("");
     copy->by_ns = 0; /* its end, if there is one, was reported to all */
-    copy->places = NULL;
-    copy->nplaces = 0;
+    copy->locations = NULL;
+    copy->nlocations = 0;
 }
 
-static bool has_unknown(struct kap_locator *l, const struct found *f)
+static bool has_unknown_host(struct kap_locator *l, const struct alert_list *f)
 {
     bool is_new = false;
     for (size_t i = 0; i < f->n; i++)
@@ -190,67 +192,68 @@ static bool has_unknown(struct kap_locator *l, const struct found *f)
 
 /* Places with few hosts, and those where all hosts are, are none. Returns the problem in binary form; "": its task does not
  * run here. */
-static struct kap_str locate(struct kap_locator *l, struct kap_incident_alert *p, struct kap_arena *arena)
+static struct kap_str locate_alert(struct kap_locator *l, struct kap_incident_alert *p, struct kap_arena *arena)
 {
-    struct kap_location places[KAP_PROBLEM_PLACES];
-    const struct watched *w = watched_by(l, p->task, p->host_tag);
+    struct kap_location locations[KAP_LOCATIONS_MAX];
+    const struct host_counts *w = get_host_counts(l, p->task, p->host_tag);
     const struct kap_tags *tags = kap_inventory_find(l->inventory, p->host_tag, p->host);
     if (!w || w->hosts == 0)
         return KAP_STR("");
     p->hosts = w->hosts;
-    p->places = places;
-    for (uint32_t i = 0; tags && i < tags->n && p->nplaces < KAP_PROBLEM_PLACES; i++) {
+    p->locations = locations;
+    for (uint32_t i = 0; tags && i < tags->n && p->nlocations < KAP_LOCATIONS_MAX; i++) {
         const struct kap_str tag = kap_sym_str(tags->v[i].key), value = tags->v[i].val;
-        const uint32_t hosts = hosts_at(w->places, key_of(&l->key, tag, value));
-        if (hosts >= LEAST && hosts < w->hosts)
-            places[p->nplaces++] = (struct kap_location){ tag, value, hosts };
+        const uint32_t hosts = get_host_count(w->by_location, make_key(&l->key, tag, value));
+        if (hosts >= MIN_LOCATION_HOSTS && hosts < w->hosts)
+            locations[p->nlocations++] = (struct kap_location){ tag, value, hosts };
     }
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    kap_problem_pack(p, &packed);
+    kap_incident_alert_pack(p, &packed);
     return kap_arena_str(arena, kap_buf_str(&packed));
 }
 
 /* Returns the number of problems that it has located. */
-static size_t locate_new(struct kap_locator *l)
+static size_t locate_new_alerts(struct kap_locator *l)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct found f = { .arena = arena };
+    struct alert_list f = { .arena = arena };
     size_t n = 0;
-    kap_incidents_unplaced(l->opts.incidents, add_problem, &f);
-    if (f.n && has_unknown(l, &f) && may_survey(l))
-        survey(l);
+    kap_incidents_each_unlocated(l->opts.incidents, copy_alert, &f);
+    if (f.n && has_unknown_host(l, &f) && may_survey(l))
+        run_survey(l);
     struct kap_str *packed = KAP_ARENA_ARRAY(arena, struct kap_str, f.n + 1);
     for (size_t i = 0; i < f.n; i++) {
-        packed[n] = locate(l, &f.v[i], arena);
+        packed[n] = locate_alert(l, &f.v[i], arena);
         n += packed[n].n > 0;
     }
     (void)kap_incidents_unpack(l->opts.incidents, packed, n);
     for (size_t i = 0; i < n; i++)
         l->opts.found(l->opts.ctx, packed[i]);
     kap_free(f.v);
-    forget_watched(l, false);
+    drop_host_counts(l, false);
     return n;
 }
 
 /* --- the timer --- */
 
-static int64_t work(void *ctx)
+static int64_t on_timer(void *ctx)
 {
     struct kap_locator *l = ctx;
     const int64_t begun_ns = kap_clock_mono(l->opts.clock);
-    if (begun_ns < l->rests_until_ns)
-        return l->rests_until_ns - begun_ns;
-    const int64_t located = atomic_exchange(&l->is_wanted, false) ? (int64_t)locate_new(l) : 0;
-    if (until_survey(l) <= 0)
-        survey(l);
+    if (begun_ns < l->paused_until_ns)
+        return l->paused_until_ns - begun_ns;
+    const int64_t located = atomic_exchange(&l->has_new_alerts, false) ? (int64_t)locate_new_alerts(l) : 0;
+    if (get_ns_until_survey(l) <= 0)
+        run_survey(l);
     const int64_t ended_ns = kap_clock_mono(l->opts.clock);
-    l->rests_until_ns = ended_ns + KAP_MIN(BUSY * (ended_ns - begun_ns) + located * PROBLEM_NS, GATHER_MAX_NS);
-    return until_survey(l);
+    l->paused_until_ns = ended_ns +
+                         KAP_MIN(PAUSE_FACTOR * (ended_ns - begun_ns) + located * PAUSE_PER_ALERT_NS, MAX_PAUSE_NS);
+    return get_ns_until_survey(l);
 }
 
 void kap_locator_wake(struct kap_locator *l)
 {
-    if (!atomic_exchange(&l->is_wanted, true))
+    if (!atomic_exchange(&l->has_new_alerts, true))
         kap_timer_within(&l->timer, GATHER_NS);
 }
 
@@ -260,9 +263,9 @@ struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
     l->opts = *opts;
     l->surveyed_ns = kap_clock_mono(opts->clock); /* there are no series yet */
     l->inventory = kap_inventory_new();
-    l->watched = kap_map_new();
-    l->is_wanted = true; /* problems of the time before the start */
-    kap_timer_start(&l->timer, "alert places", work, l, GATHER_NS);
+    l->counts_by_task = kap_map_new();
+    l->has_new_alerts = true; /* problems of the time before the start */
+    kap_timer_start(&l->timer, "alert places", on_timer, l, GATHER_NS);
     return l;
 }
 
@@ -271,8 +274,8 @@ void kap_locator_free(struct kap_locator *l)
     if (!l)
         return;
     kap_timer_stop(&l->timer);
-    forget_watched(l, true);
-    kap_map_free(l->watched);
+    drop_host_counts(l, true);
+    kap_map_free(l->counts_by_task);
     kap_inventory_free(l->inventory);
     kap_buf_done(&l->key);
     kap_free(l);

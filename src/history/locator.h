@@ -14,7 +14,7 @@ struct kap_locator_options {
     struct kap_engine *engine;
     struct kap_incidents *incidents;
     const struct kap_clock *clock;
-    /* A problem with its place, as kap_problem_pack() writes it: to be stored and sent to other members. */
+    /* A problem with its place, as kap_incident_alert_pack() writes it: to be stored and sent to other members. */
     void (*found)(void *ctx, struct kap_str packed);
     void *ctx;
 };

@@ -7,15 +7,15 @@
 #include "base/mem.h"
 
 enum { RECORD_VERSION = 1 };
-enum { MOST_A_SECOND = 100 }; /* if there are more, their texts are mostly similar */
-enum form { TEXT, EVENT };    /* the binary form of an event takes a quarter of its JSON */
+enum { MAX_PER_SECOND = 100 };     /* if there are more, their texts are mostly similar */
+enum payload_kind { TEXT, EVENT }; /* the binary form of an event takes a quarter of its JSON */
 
 struct kap_message_texts {
     struct kap_journal *journal, *copies;
-    bool fails;            /* the last flush failed, which was logged */
+    bool has_flush_failed; /* the last flush failed, which was logged */
     struct kap_buf record; /* scratch */
     int64_t second;
-    unsigned in_second;
+    unsigned texts_in_second;
 };
 
 /* --- writing --- */
@@ -28,16 +28,16 @@ static void write_event_json(const struct kap_event *ev, struct kap_buf *out)
 }
 
 /* Writes everything except the text, which is the rest of the record. */
-static void write_head(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str to_whom,
-                       int64_t ended_ns, enum form form, size_t bytes)
+static void write_header(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str destination,
+                         int64_t ended_ns, enum payload_kind payload_kind, size_t bytes)
 {
-    const struct kap_str strings[] = { o->ev->topic, o->ev->id, o->handler, to_whom };
-    size_t room = 2 + (KAP_COUNT(strings) + 3) * KAP_U64_BYTES;
+    const struct kap_str strings[] = { o->ev->topic, o->ev->id, o->handler, destination };
+    size_t max_bytes = 2 + (KAP_COUNT(strings) + 3) * KAP_U64_BYTES;
     for (size_t i = 0; i < KAP_COUNT(strings); i++)
-        room += strings[i].n;
-    char *to = kap_buf_reserve(out, room);
+        max_bytes += strings[i].n;
+    char *to = kap_buf_reserve(out, max_bytes);
     *to++ = RECORD_VERSION;
-    *to++ = (char)form;
+    *to++ = (char)payload_kind;
     for (size_t i = 0; i < KAP_COUNT(strings); i++)
         to = kap_put_str(to, strings[i]);
     to = kap_put_i64(to, ended_ns);
@@ -46,33 +46,33 @@ static void write_head(struct kap_buf *out, const struct kap_dispatch_outcome *o
     out->n = (size_t)(to - out->p);
 }
 
-static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str to_whom,
+static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str destination,
                        int64_t ended_ns, struct kap_str text, size_t bytes)
 {
     kap_buf_reset(out);
-    write_head(out, o, to_whom, ended_ns, TEXT, bytes);
+    write_header(out, o, destination, ended_ns, TEXT, bytes);
     kap_buf_add(out, text);
 }
 
-static bool is_one_of_few(struct kap_message_texts *s, int64_t now_ns)
+static bool is_within_rate_limit(struct kap_message_texts *s, int64_t now_ns)
 {
     if (now_ns / KAP_S != s->second) {
         s->second = now_ns / KAP_S;
-        s->in_second = 0;
+        s->texts_in_second = 0;
     }
-    return s->in_second++ < MOST_A_SECOND;
+    return s->texts_in_second++ < MAX_PER_SECOND;
 }
 
 /* Called for every notification, so an event is encoded directly into the record. */
-void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_try *t,
+void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_attempt *t,
                            const struct kap_dispatch_outcome *o, int64_t ended_ns)
 {
-    if (!s || (!t->sent.bytes && !t->sent.is_event) || !is_one_of_few(s, ended_ns))
+    if (!s || (!t->sent.bytes && !t->sent.is_event) || !is_within_rate_limit(s, ended_ns))
         return;
     struct kap_buf *record = &s->record;
     if (t->sent.is_event) {
         kap_buf_reset(record);
-        write_head(record, o, t->sent.to, ended_ns, EVENT, 0);
+        write_header(record, o, t->sent.to, ended_ns, EVENT, 0);
         kap_event_encode(o->ev, record);
     } else {
         write_text(record, o, t->sent.to, ended_ns, t->sent.text, t->sent.bytes);
@@ -91,39 +91,40 @@ void kap_message_texts_flush(struct kap_message_texts *s)
     if (!s)
         return;
     const bool fails = kap_journal_flush(s->journal, &err) != KAP_OK;
-    if (fails && !s->fails)
+    if (fails && !s->has_flush_failed)
         kap_log(KAP_LOG_WARN, "alert", "cannot write the texts of notifications, they are kept in memory",
                 kap_kv_s("err", err.msg));
-    s->fails = fails;
+    s->has_flush_failed = fails;
 }
 
 /* --- reading --- */
 
-struct reading {
+struct text_reader {
     const struct kap_history_query *q;
     bool (*fn)(void *ctx, const struct kap_history_message *t);
     void *ctx;
 };
 
-static bool fits(struct kap_str wanted, struct kap_str text)
+static bool matches_filter(struct kap_str filter, struct kap_str text)
 {
-    return wanted.n == 0 || kap_str_eq(wanted, text);
+    return filter.n == 0 || kap_str_eq(filter, text);
 }
 
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    const struct reading *rd = ctx;
+    const struct text_reader *rd = ctx;
     struct kap_reader r = { .in = record };
     struct kap_event *ev;
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     if (kap_get_byte(&r, "version") != RECORD_VERSION)
         return true;
-    const uint8_t form = kap_get_byte(&r, "form");
+    const uint8_t payload_kind = kap_get_byte(&r, "form");
     struct kap_history_message t = { .topic = kap_get_bytes(&r, "topic") };
     t.event = kap_get_bytes(&r, "event");
     t.handler = kap_get_bytes(&r, "handler");
-    if (!fits(rd->q->topic, t.topic) || !fits(rd->q->event, t.event) || !fits(rd->q->handler, t.handler))
+    if (!matches_filter(rd->q->topic, t.topic) || !matches_filter(rd->q->event, t.event) ||
+        !matches_filter(rd->q->handler, t.handler))
         return true;
     t.to = kap_get_bytes(&r, "to");
     t.ended_ns = kap_get_i64(&r, "end");
@@ -132,7 +133,7 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
     t.text = r.in;
     if (r.bad)
         return true;
-    if (form == EVENT) {
+    if (payload_kind == EVENT) {
         if (kap_event_decode(t.text, &ev, &err) != KAP_OK)
             return true;
         write_event_json(ev, &json);
@@ -146,7 +147,7 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 void kap_message_texts_read(struct kap_message_texts *s, const struct kap_history_query *q,
                             bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
 {
-    struct reading rd = { q, fn, ctx };
+    struct text_reader rd = { q, fn, ctx };
     if (!s)
         return;
     struct kap_journal *const journals[] = { s->journal, s->copies };

@@ -13,7 +13,7 @@ struct kap_message_texts;
 struct kap_message_texts *kap_message_texts_new(struct kap_journal *journal, struct kap_journal *copies);
 void kap_message_texts_free(struct kap_message_texts *s); /* NULL is fine, here and below */
 /* Adds the text of an attempt. It is found by `ended_ns`, the time at which the attempt ended. */
-void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_try *t,
+void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_attempt *t,
                            const struct kap_dispatch_outcome *o, int64_t ended_ns);
 void kap_message_texts_flush(struct kap_message_texts *s);
 /* The newest first, until fn returns false. */

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "stream/engine/engine.h"
 
-struct count {
+struct sample {
     int64_t at_ns, points;
 };
 
@@ -14,42 +14,43 @@ struct kap_point_rate {
     uv_timer_t timer;
     struct kap_engine *engine;
     kap_mutex lock;
-    struct count v[KAP_CURVE_POINTS]; /* a ring with one value every KAP_CURVE_STEP_S seconds */
+    struct sample samples[KAP_CURVE_POINTS]; /* a ring with one value every KAP_CURVE_STEP_S seconds */
     size_t n;
 };
 
-static struct count count_now(const struct kap_point_rate *c)
+static struct sample read_counter(const struct kap_point_rate *c)
 {
     struct kap_engine_stats st;
     kap_engine_stats(c->engine, &st);
-    return (struct count){ kap_clock_mono(&kap_clock_system), st.points };
+    return (struct sample){ kap_clock_mono(&kap_clock_system), st.points };
 }
 
-static void take(struct kap_point_rate *c)
+static void add_sample(struct kap_point_rate *c)
 {
-    const struct count now = count_now(c);
+    const struct sample now = read_counter(c);
     kap_lock(&c->lock);
-    c->v[c->n++ % KAP_CURVE_POINTS] = now;
+    c->samples[c->n++ % KAP_CURVE_POINTS] = now;
     kap_unlock(&c->lock);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-    take(timer->data);
+    add_sample(timer->data);
 }
 
-static double rate(struct count from, struct count to)
+static double compute_rate(struct sample from, struct sample to)
 {
     return (double)(to.points - from.points) * (double)KAP_S / (double)KAP_MAX(to.at_ns - from.at_ns, KAP_MS);
 }
 
 size_t kap_point_rate_read(struct kap_point_rate *c, double ret[KAP_CURVE_POINTS])
 {
-    const struct count now = count_now(c);
+    const struct sample now = read_counter(c);
     size_t n = 0;
     kap_lock(&c->lock);
     for (size_t i = c->n > KAP_CURVE_POINTS ? c->n - KAP_CURVE_POINTS : 0; i < c->n; i++)
-        ret[n++] = rate(c->v[i % KAP_CURVE_POINTS], i + 1 < c->n ? c->v[(i + 1) % KAP_CURVE_POINTS] : now);
+        ret[n++] = compute_rate(c->samples[i % KAP_CURVE_POINTS],
+                                i + 1 < c->n ? c->samples[(i + 1) % KAP_CURVE_POINTS] : now);
     kap_unlock(&c->lock);
     return n;
 }
@@ -61,7 +62,7 @@ struct kap_point_rate *kap_point_rate_new(struct kap_loop *loop, struct kap_engi
     kap_mutex_init(&c->lock, "history/point_rate");
     uv_timer_init(kap_loop_uv(loop), &c->timer);
     c->timer.data = c;
-    take(c);
+    add_sample(c);
     uv_timer_start(&c->timer, on_timer, KAP_CURVE_STEP_S * 1000, KAP_CURVE_STEP_S * 1000);
     return c;
 }

@@ -39,19 +39,19 @@ static bool add_key(void *ctx, uint64_t key)
 {
     struct record_keys *k = ctx;
     if (4 * (k->n + 1) > 3 * k->cap) {
-        struct record_keys more = { .cap = KAP_MAX(2 * k->cap, (size_t)64) };
-        more.v = KAP_ARRAY(uint64_t, more.cap);
+        struct record_keys larger = { .cap = KAP_MAX(2 * k->cap, (size_t)64) };
+        larger.v = KAP_ARRAY(uint64_t, larger.cap);
         for (size_t i = 0; i < k->cap; i++)
             if (k->v[i])
-                (void)put_key(&more, k->v[i]);
+                (void)put_key(&larger, k->v[i]);
         kap_free(k->v);
-        *k = more;
+        *k = larger;
     }
     return put_key(k, key ? key : 1);
 }
 
-static bool filter(const struct kap_record_set *s, struct kap_str shared, kap_record_key_fn keep, void *ctx,
-                   struct kap_buf *out)
+static bool filter_record(const struct kap_record_set *s, struct kap_str shared, kap_record_key_fn keep, void *ctx,
+                          struct kap_buf *out)
 {
     kap_buf_reset(out);
     if (s->filter)
@@ -64,9 +64,9 @@ static bool filter(const struct kap_record_set *s, struct kap_str shared, kap_re
 
 /* --- reading records as the others get them --- */
 
-struct reading {
+struct shared_reader {
     const struct kap_record_set *set;
-    bool own;
+    bool is_own;
     kap_journal_fn fn;
     void *ctx;
     struct kap_buf shared;
@@ -74,8 +74,8 @@ struct reading {
 
 static bool read_shared(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    struct reading *r = ctx;
-    if (r->own && r->set->share) {
+    struct shared_reader *r = ctx;
+    if (r->is_own && r->set->share) {
         kap_buf_reset(&r->shared);
         if (!r->set->share(r->set->ctx, record, &r->shared))
             return true;
@@ -87,7 +87,7 @@ static bool read_shared(void *ctx, int64_t time_ns, struct kap_str record)
 static bool read_journal(const struct kap_record_set *s, bool own, struct record_range range,
                          struct kap_journal_position *position, kap_journal_fn fn, void *ctx)
 {
-    struct reading r = { s, own, fn, ctx };
+    struct shared_reader r = { s, own, fn, ctx };
     if (!own && s->copies == s->own)
         return true;
     const bool is_end = kap_journal_read_after(own ? s->own : s->copies, position, range.from_ns, range.to_ns,
@@ -103,65 +103,65 @@ struct bucket {
     uint64_t sum;   /* of its keys */
 };
 
-struct digesting {
+struct digest_builder {
     const struct kap_record_set *set;
     struct record_keys *keys;
-    struct kap_map *places; /* number -> index + 1 */
-    struct bucket *v;
+    struct kap_map *bucket_index; /* number -> index + 1 */
+    struct bucket *buckets;
     size_t n, cap;
     uint64_t sum;
     struct kap_buf unused;
 };
 
-static bool count_key(void *ctx, uint64_t key)
+static bool sum_key(void *ctx, uint64_t key)
 {
-    struct digesting *d = ctx;
+    struct digest_builder *d = ctx;
     d->sum += key;
     if (d->keys)
         (void)add_key(d->keys, key);
     return false;
 }
 
-static bool count_record(void *ctx, int64_t time_ns, struct kap_str shared)
+static bool sum_record(void *ctx, int64_t time_ns, struct kap_str shared)
 {
-    struct digesting *d = ctx;
+    struct digest_builder *d = ctx;
     const int64_t number = time_ns / BUCKET_NS;
-    const struct kap_str name = kap_strn((const char *)&number, sizeof number);
-    size_t place = (uintptr_t)kap_map_get(d->places, name);
-    if (!place) {
-        KAP_GROW(d->v, d->cap, d->n + 1);
-        d->v[d->n] = (struct bucket){ number, 0 };
-        place = ++d->n;
-        (void)kap_map_put(d->places, name, (void *)(uintptr_t)place);
+    const struct kap_str map_key = kap_strn((const char *)&number, sizeof number);
+    size_t slot = (uintptr_t)kap_map_get(d->bucket_index, map_key);
+    if (!slot) {
+        KAP_GROW(d->buckets, d->cap, d->n + 1);
+        d->buckets[d->n] = (struct bucket){ number, 0 };
+        slot = ++d->n;
+        (void)kap_map_put(d->bucket_index, map_key, (void *)(uintptr_t)slot);
     }
     d->sum = 0;
-    (void)filter(d->set, shared, count_key, d, &d->unused);
-    d->v[place - 1].sum += d->sum;
+    (void)filter_record(d->set, shared, sum_key, d, &d->unused);
+    d->buckets[slot - 1].sum += d->sum;
     return true;
 }
 
-static int newest_first(const void *a, const void *b)
+static int compare_newest_first(const void *a, const void *b)
 {
     const int64_t x = ((const struct bucket *)a)->number, y = ((const struct bucket *)b)->number;
     return (x < y) - (x > y);
 }
 
-/* The last bucket of a digest that had too many stands for all earlier times: see record_differences(). */
-void record_digest(const struct kap_record_set *s, struct record_range range, struct kap_buf *digest,
-                   struct record_keys *keys)
+/* The last bucket of a digest that had too many stands for all earlier times: see record_compare_digests(). */
+void record_make_digest(const struct kap_record_set *s, struct record_range range, struct kap_buf *digest,
+                        struct record_keys *keys)
 {
-    struct digesting d = { .set = s, .keys = keys, .places = kap_map_new() };
+    struct digest_builder d = { .set = s, .keys = keys, .bucket_index = kap_map_new() };
     for (int own = 0; own < 2; own++)
-        (void)read_journal(s, own, range, &(struct kap_journal_position){ 0 }, count_record, &d);
+        (void)read_journal(s, own, range, &(struct kap_journal_position){ 0 }, sum_record, &d);
     if (d.n)
-        qsort(d.v, d.n, sizeof *d.v, newest_first);
+        qsort(d.buckets, d.n, sizeof *d.buckets, compare_newest_first);
     for (size_t i = 0; digest && i < KAP_MIN(d.n, (size_t)BUCKETS_MAX); i++) {
-        kap_add_i64(digest, d.v[i].number);
-        kap_add_u64(digest, d.v[i].sum);
+        kap_add_i64(digest, d.buckets[i].number);
+        kap_add_u64(digest, d.buckets[i].sum);
     }
     kap_buf_done(&d.unused);
-    kap_map_free(d.places);
-    kap_free(d.v);
+    kap_map_free(d.bucket_index);
+    kap_free(d.buckets);
 }
 
 static bool next_bucket(struct kap_reader *r, struct bucket *ret)
@@ -171,25 +171,25 @@ static bool next_bucket(struct kap_reader *r, struct bucket *ret)
     return !r->bad && ret->number >= 0 && ret->number < INT64_MAX / BUCKET_NS;
 }
 
-size_t record_differences(struct kap_str ours, struct kap_str theirs, struct record_range **ret)
+size_t record_compare_digests(struct kap_str ours, struct kap_str theirs, struct record_range **ret)
 {
     struct kap_reader own = { .in = ours }, other = { .in = theirs };
     struct bucket mine, bucket;
     size_t n = 0, cap = 0, buckets = 0;
-    bool has_mine = next_bucket(&own, &mine), continues = false;
+    bool has_mine = next_bucket(&own, &mine), previous_differs = false;
     *ret = NULL;
     while (next_bucket(&other, &bucket)) {
         while (has_mine && mine.number > bucket.number)
             has_mine = next_bucket(&own, &mine);
-        const bool is_rest = ++buckets == BUCKETS_MAX;
-        const bool differs = is_rest || !has_mine || mine.number != bucket.number || mine.sum != bucket.sum;
-        if (differs && !continues) {
+        const bool is_last_allowed = ++buckets == BUCKETS_MAX;
+        const bool differs = is_last_allowed || !has_mine || mine.number != bucket.number || mine.sum != bucket.sum;
+        if (differs && !previous_differs) {
             KAP_GROW(*ret, cap, n + 1);
             (*ret)[n++].to_ns = (bucket.number + 1) * BUCKET_NS - 1;
         }
         if (differs)
-            (*ret)[n - 1].from_ns = is_rest ? 0 : bucket.number * BUCKET_NS;
-        continues = differs;
+            (*ret)[n - 1].from_ns = is_last_allowed ? 0 : bucket.number * BUCKET_NS;
+        previous_differs = differs;
     }
     return n;
 }
@@ -222,7 +222,7 @@ static bool next_record(struct kap_reader *r, int64_t *ret_time_ns, struct kap_s
     return !r->bad;
 }
 
-static struct record_range times_of(struct kap_str page)
+static struct record_range get_page_range(struct kap_str page)
 {
     struct record_range range = { INT64_MAX, INT64_MIN };
     struct kap_str record;
@@ -232,21 +232,21 @@ static struct record_range times_of(struct kap_str page)
     return range;
 }
 
-void record_page_store(const struct kap_record_set *s, struct kap_str page, struct record_keys *known)
+void record_page_store(const struct kap_record_set *s, struct kap_str page, struct record_keys *stored_keys)
 {
     KAP_AUTO(record_keys_done) struct record_keys nearby = { 0 };
-    KAP_AUTO_BUF struct kap_buf fresh = { 0 };
+    KAP_AUTO_BUF struct kap_buf new_entries = { 0 };
     struct kap_str record;
     int64_t time_ns;
-    if (!known)
-        record_digest(s, times_of(page), NULL, known = &nearby);
+    if (!stored_keys)
+        record_make_digest(s, get_page_range(page), NULL, stored_keys = &nearby);
     const int64_t horizon_ns = kap_journal_horizon(s->copies);
     for (struct kap_reader r = { .in = page }; next_record(&r, &time_ns, &record);) {
-        if (time_ns < horizon_ns || !filter(s, record, add_key, known, &fresh))
+        if (time_ns < horizon_ns || !filter_record(s, record, add_key, stored_keys, &new_entries))
             continue;
-        (void)kap_journal_add(s->copies, time_ns, kap_buf_str(&fresh));
-        if (s->stored)
-            s->stored(s->stored_ctx, time_ns, kap_buf_str(&fresh));
+        (void)kap_journal_add(s->copies, time_ns, kap_buf_str(&new_entries));
+        if (s->on_stored)
+            s->on_stored(s->stored_ctx, time_ns, kap_buf_str(&new_entries));
     }
     (void)kap_journal_flush(s->copies, NULL); /* what the disk does not take waits in memory */
 }

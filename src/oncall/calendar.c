@@ -5,9 +5,9 @@
 #include "base/mem.h"
 
 /* The other calendars, and a stop of the server, wait while one is read. */
-enum { STEPS = 20000000 };
+enum { MAX_STEPS = 20000000 };
 
-static int by_uid(const void *left, const void *right)
+static int compare_by_uid(const void *left, const void *right)
 {
     const struct event *a = left, *b = right;
     const int order = kap_str_cmp(a->uid, b->uid);
@@ -15,14 +15,14 @@ static int by_uid(const void *left, const void *right)
 }
 
 /* Google Calendar names the zone of the whole calendar in X-WR-TIMEZONE. */
-static const struct kap_tz *floating_zone(struct reading *r, const struct kap_ical_component *calendar)
+static const struct kap_tz *find_floating_zone(struct calendar_reader *r, const struct kap_ical_component *calendar)
 {
     const struct kap_str name = kap_ical_value(calendar, "X-WR-TIMEZONE");
     const struct kap_tz *zone = name.n ? kap_zones_find(r->zones, name) : NULL;
     return zone ? zone : kap_zones_of_schedule(r->zones);
 }
 
-static void read_events(struct reading *r, const struct kap_ical_component *calendar)
+static void read_events(struct calendar_reader *r, const struct kap_ical_component *calendar)
 {
     size_t n = 0;
     for (const struct kap_ical_component *c = calendar->children; c; c = c->next)
@@ -30,7 +30,7 @@ static void read_events(struct reading *r, const struct kap_ical_component *cale
     if (n == 0)
         return;
     KAP_AUTO_FREE struct event *events = KAP_ARRAY(struct event, n);
-    r->floating = floating_zone(r, calendar);
+    r->floating = find_floating_zone(r, calendar);
     n = 0;
     for (const struct kap_ical_component *c = calendar->children; c; c = c->next) {
         if (!kap_str_is_nocase(c->name, "VEVENT"))
@@ -39,15 +39,15 @@ static void read_events(struct reading *r, const struct kap_ical_component *cale
         events[n].position = n;
         n++;
     }
-    qsort(events, n, sizeof *events, by_uid);
-    for (size_t first = 0, end = 1; first < n && r->steps >= 0; first = end++) {
+    qsort(events, n, sizeof *events, compare_by_uid);
+    for (size_t first = 0, end = 1; first < n && r->steps_left >= 0; first = end++) {
         while (end < n && events[first].uid.n && kap_str_eq(events[end].uid, events[first].uid))
             end++;
         series_add(r, events + first, end - first);
     }
 }
 
-static int by_beginning(const void *left, const void *right)
+static int compare_by_start(const void *left, const void *right)
 {
     const struct kap_calendar_entry *a = left, *b = right;
     if (a->from_ns != b->from_ns)
@@ -65,17 +65,18 @@ enum kap_status kap_calendar_read(struct kap_str text, const struct kap_tz *tz, 
     KAP_TRY(kap_ical_parse(text, arena, &calendars, err));
     struct kap_calendar *c = KAP_NEW(struct kap_calendar);
     *c = (struct kap_calendar){ .arena = kap_arena_new_small(), .from_ns = from_ns, .to_ns = to_ns };
-    struct reading r = { c, arena, .from_s = kap_floor_div(from_ns, KAP_S), .to_s = to_ns / KAP_S + 1, .steps = STEPS };
-    r.zones = kap_zones_new(calendars, tz, r.to_s + 366 * (int64_t)KAP_DAY_S, &r.steps);
+    struct calendar_reader r = { c, arena, .from_s = kap_floor_div(from_ns, KAP_S), .to_s = to_ns / KAP_S + 1,
+                                 .steps_left = MAX_STEPS };
+    r.zones = kap_zones_new(calendars, tz, r.to_s + 366 * (int64_t)KAP_DAY_S, &r.steps_left);
     for (; calendars; calendars = calendars->next)
         read_events(&r, calendars);
     kap_zones_free(r.zones);
-    if (r.steps < 0) {
+    if (r.steps_left < 0) {
         kap_calendar_free(c);
-        return kap_fail(err, KAP_ELIMIT, "the rules of the calendar take more than %d steps", STEPS);
+        return kap_fail(err, KAP_ELIMIT, "the rules of the calendar take more than %d steps", MAX_STEPS);
     }
     if (c->v)
-        qsort(c->v, c->n, sizeof *c->v, by_beginning);
+        qsort(c->v, c->n, sizeof *c->v, compare_by_start);
     *ret = c;
     return KAP_OK;
 }

@@ -11,16 +11,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK "X-KAPACITOR-SOURCE:"
-enum { MARK_LINE_BYTES = sizeof MARK - 1 + 16 + 2, CHUNK = 65536 };
+#define HEADER_PREFIX "X-KAPACITOR-SOURCE:"
+enum { HEADER_BYTES = sizeof HEADER_PREFIX - 1 + 16 + 2, CHUNK_BYTES = 65536 };
 
-static enum kap_status read_open_file(int fd, size_t most, struct kap_buf *out, struct kap_error *err)
+static enum kap_status read_open_file(int fd, size_t max_bytes, struct kap_buf *out, struct kap_error *err)
 {
     struct stat about;
     if (fstat(fd, &about) != 0 || !S_ISREG(about.st_mode))
         return kap_fail(err, KAP_EIO, "it is not a regular file");
-    while (out->n <= most) {
-        const ssize_t n = read(fd, kap_buf_reserve(out, CHUNK), CHUNK);
+    while (out->n <= max_bytes) {
+        const ssize_t n = read(fd, kap_buf_reserve(out, CHUNK_BYTES), CHUNK_BYTES);
         if (n == 0)
             return KAP_OK;
         if (n < 0 && errno != EINTR)
@@ -31,12 +31,12 @@ static enum kap_status read_open_file(int fd, size_t most, struct kap_buf *out, 
 }
 
 /* Without O_NONBLOCK, opening a named pipe would wait for a writer, and so would a stop of the server. */
-static enum kap_status read_file(const char *path, size_t most, struct kap_buf *out, struct kap_error *err)
+static enum kap_status read_file(const char *path, size_t max_bytes, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "%s", strerror(errno));
-    const enum kap_status status = read_open_file(fd, most, out, err);
+    const enum kap_status status = read_open_file(fd, max_bytes, out, err);
     close(fd);
     return status;
 }
@@ -46,25 +46,25 @@ enum kap_status kap_calendar_file_read(const char *path, struct kap_buf *out, st
     return read_file(path, KAP_CALENDAR_BYTES, out, err);
 }
 
-static char *path_of(const char *data_dir, struct kap_str schedule)
+static char *make_path(const char *data_dir, struct kap_str schedule)
 {
     return kap_asprintf("%s/calendars/%.*s.ics", data_dir, KAP_STR_ARG(schedule));
 }
 
-static char *mark_of(struct kap_str address)
+static char *make_header(struct kap_str address)
 {
-    return kap_asprintf(MARK "%016" PRIx64 "\r\n", kap_str_hash(address));
+    return kap_asprintf(HEADER_PREFIX "%016" PRIx64 "\r\n", kap_str_hash(address));
 }
 
 bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struct kap_str address, struct kap_buf *out)
 {
-    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
-    KAP_AUTO_FREE char *mark = mark_of(address);
-    if (read_file(path, KAP_CALENDAR_BYTES + MARK_LINE_BYTES, out, NULL) != KAP_OK ||
-        !kap_str_has_prefix(kap_buf_str(out), kap_str(mark)))
+    KAP_AUTO_FREE char *path = make_path(data_dir, schedule);
+    KAP_AUTO_FREE char *header = make_header(address);
+    if (read_file(path, KAP_CALENDAR_BYTES + HEADER_BYTES, out, NULL) != KAP_OK ||
+        !kap_str_has_prefix(kap_buf_str(out), kap_str(header)))
         return false;
-    out->n -= MARK_LINE_BYTES;
-    memmove(out->p, out->p + MARK_LINE_BYTES, out->n);
+    out->n -= HEADER_BYTES;
+    memmove(out->p, out->p + HEADER_BYTES, out->n);
     return true;
 }
 
@@ -75,26 +75,27 @@ enum kap_status kap_calendar_copy_write(const char *data_dir, struct kap_str sch
     if (kap_calendar_copy_read(data_dir, schedule, address, &present) && kap_str_eq(kap_buf_str(&present), text))
         return KAP_OK;
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/calendars", data_dir);
-    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
-    KAP_AUTO_FREE char *mark = mark_of(address);
+    KAP_AUTO_FREE char *path = make_path(data_dir, schedule);
+    KAP_AUTO_FREE char *header = make_header(address);
     KAP_TRY(kap_make_folder(folder, 0700, err));
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    kap_buf_adds(&file, mark);
+    kap_buf_adds(&file, header);
     kap_buf_add(&file, text);
     return kap_file_replace(path, kap_buf_str(&file), err);
 }
 
 void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule)
 {
-    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
+    KAP_AUTO_FREE char *path = make_path(data_dir, schedule);
     (void)unlink(path);
 }
 
-static void mark_if_unmarked(const char *data_dir, struct kap_str schedule, struct kap_str address)
+static void add_missing_header(const char *data_dir, struct kap_str schedule, struct kap_str address)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
-    if (kap_calendar_file_read(path, &text, NULL) == KAP_OK && !kap_str_has_prefix(kap_buf_str(&text), KAP_STR(MARK)))
+    KAP_AUTO_FREE char *path = make_path(data_dir, schedule);
+    if (kap_calendar_file_read(path, &text, NULL) == KAP_OK &&
+        !kap_str_has_prefix(kap_buf_str(&text), KAP_STR(HEADER_PREFIX)))
         (void)kap_calendar_copy_write(data_dir, schedule, address, kap_buf_str(&text), NULL);
 }
 
@@ -112,7 +113,7 @@ void kap_calendar_copies_tidy(const char *data_dir, struct kap_str (*address_of)
             continue;
         const struct kap_str schedule = kap_strn(name.p, name.n - extension.n), address = address_of(ctx, schedule);
         if (address.n)
-            mark_if_unmarked(data_dir, schedule, address);
+            add_missing_header(data_dir, schedule, address);
         else
             kap_calendar_copy_remove(data_dir, schedule);
     }

@@ -14,33 +14,33 @@
 #define RETRY_NS (10 * KAP_S) /* after the first failure; it doubles with each */
 #define BEFORE_NS (7 * 24 * KAP_HOUR)
 #define AHEAD_NS (92 * 24 * KAP_HOUR)
-enum { TIMEOUT_MS = 30000, REQUESTS = 64, IDLE_MS = 60000 };
+enum { TIMEOUT_MS = 30000, MAX_REQUESTS = 64, IDLE_MS = 60000 };
 
 struct source { /* the calendar of one schedule, as the thread knows it */
     struct kap_arena *arena;
     struct kap_str schedule, address, zone, user_agent;
-    uint64_t addressed, defined; /* as in struct plan */
-    bool wants_copy;
+    uint64_t address_serial, definition_serial; /* as in struct plan */
+    bool should_load_copy;
     int64_t due_ns;   /* monotonic clock */
     int64_t pause_ns; /* after the latest failure; 0: the calendar was read */
     struct kap_input_request request;
     struct kap_buf body;
-    char why[CURL_ERROR_SIZE];
+    char curl_error[CURL_ERROR_SIZE];
 };
 
 struct calendars {
     struct kap_oncall *o;
     pthread_t thread;
     CURLM *multi;
-    atomic_bool ends, has_changes;
+    atomic_bool is_stopping, has_changes;
     struct kap_map *sources; /* by schedule; only the thread uses them once it runs */
-    size_t requests;
+    size_t nrequests;
 };
 
 /* --- results --- */
 
-static enum kap_status parse(struct kap_str zone, struct kap_str text, int64_t from_ns, int64_t to_ns,
-                             struct kap_calendar **ret, struct kap_error *err)
+static enum kap_status parse_calendar(struct kap_str zone, struct kap_str text, int64_t from_ns, int64_t to_ns,
+                                      struct kap_calendar **ret, struct kap_error *err)
 {
     struct kap_tz *tz;
     KAP_TRY(kap_tz_new(zone, &tz, err));
@@ -53,21 +53,21 @@ static enum kap_status parse_for_now(const struct calendars *c, const struct sou
                                      struct kap_calendar **ret, struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_wall(c->o->opts.clock);
-    return parse(s->zone, text, now_ns - BEFORE_NS, now_ns + AHEAD_NS, ret, err);
+    return parse_calendar(s->zone, text, now_ns - BEFORE_NS, now_ns + AHEAD_NS, ret, err);
 }
 
 /* NULL: the schedule was deleted or got another address meanwhile. With the lock held. */
-static struct plan *plan_of(const struct calendars *c, const struct source *s)
+static struct plan *find_plan(const struct calendars *c, const struct source *s)
 {
     struct plan *p = kap_map_get(c->o->schedules, s->schedule);
-    return p && p->addressed == s->addressed ? p : NULL;
+    return p && p->address_serial == s->address_serial ? p : NULL;
 }
 
-static void take_calendar(const struct calendars *c, const struct source *s, struct kap_calendar *calendar)
+static void install_calendar(const struct calendars *c, const struct source *s, struct kap_calendar *calendar)
 {
     struct kap_calendar *unused = calendar;
     kap_lock(&c->o->lock);
-    struct plan *p = plan_of(c, s);
+    struct plan *p = find_plan(c, s);
     if (p) {
         unused = p->calendar;
         p->calendar = calendar;
@@ -79,14 +79,14 @@ static void take_calendar(const struct calendars *c, const struct source *s, str
 }
 
 /* `problem` NULL: the calendar was read. */
-static void take_problem(const struct calendars *c, const struct source *s, const char *problem)
+static void record_result(const struct calendars *c, const struct source *s, const char *problem)
 {
     kap_lock(&c->o->lock);
-    struct plan *p = plan_of(c, s);
-    const bool is_new = p && problem && !p->problem, has_copy = p && p->calendar;
+    struct plan *p = find_plan(c, s);
+    const bool is_new = p && problem && !p->calendar_error, has_copy = p && p->calendar;
     if (p) {
-        kap_free(p->problem);
-        p->problem = problem ? kap_strdup(problem) : NULL;
+        kap_free(p->calendar_error);
+        p->calendar_error = problem ? kap_strdup(problem) : NULL;
     }
     kap_unlock(&c->o->lock);
     if (p && problem)
@@ -101,44 +101,44 @@ static void take_problem(const struct calendars *c, const struct source *s, cons
                 kap_kv_n("schedule", s->schedule), kap_kv_s("err", problem));
 }
 
-static void use_copy(const struct calendars *c, struct source *s)
+static void load_copy(const struct calendars *c, struct source *s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_calendar *calendar;
-    s->wants_copy = false;
+    s->should_load_copy = false;
     if (kap_calendar_copy_read(c->o->opts.data_dir, s->schedule, s->address, &text) &&
         parse_for_now(c, s, kap_buf_str(&text), &calendar, NULL) == KAP_OK)
-        take_calendar(c, s, calendar);
+        install_calendar(c, s, calendar);
 }
 
 /* The copy is read again, so that its entries reach as far ahead as those of a calendar that works. */
-static void use_failure(const struct calendars *c, struct source *s, const char *why)
+static void handle_failure(const struct calendars *c, struct source *s, const char *why)
 {
-    use_copy(c, s);
-    take_problem(c, s, why);
+    load_copy(c, s);
+    record_result(c, s, why);
     s->pause_ns = s->pause_ns ? KAP_MIN(2 * s->pause_ns, READ_EVERY_NS) : RETRY_NS;
     s->due_ns = kap_clock_mono(c->o->opts.clock) + s->pause_ns;
 }
 
-static void use_text(const struct calendars *c, struct source *s, struct kap_str text)
+static void handle_fetched_text(const struct calendars *c, struct source *s, struct kap_str text)
 {
     struct kap_calendar *calendar;
     struct kap_error err;
     if (parse_for_now(c, s, text, &calendar, &err) != KAP_OK) {
-        use_failure(c, s, err.msg);
+        handle_failure(c, s, err.msg);
         return;
     }
     if (kap_calendar_copy_write(c->o->opts.data_dir, s->schedule, s->address, text, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "oncall", "cannot store the copy of a calendar", kap_kv_n("schedule", s->schedule),
                 kap_kv_s("err", err.msg));
-    take_calendar(c, s, calendar);
-    take_problem(c, s, NULL);
+    install_calendar(c, s, calendar);
+    record_result(c, s, NULL);
     s->pause_ns = 0;
 }
 
 /* --- requests --- */
 
-static size_t keep_body(char *p, size_t size, size_t n, void *ctx)
+static size_t append_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
     kap_buf_addn(body, p, size * n);
@@ -152,21 +152,21 @@ static void begin_request(struct calendars *c, struct source *s)
     kap_input_tls_init(&tls);
     kap_calendar_source_url(s->address, &url);
     if (!kap_input_request_begin(&s->request, url.p, &tls)) {
-        use_failure(c, s, "the HTTP client could not be set up");
+        handle_failure(c, s, "the HTTP client could not be set up");
         return;
     }
-    kap_input_request_header(&s->request, "User-Agent", kap_str_trim(s->user_agent));
+    kap_input_request_add_header(&s->request, "User-Agent", kap_str_trim(s->user_agent));
     CURL *h = s->request.easy;
     s->body = (struct kap_buf){ .max = KAP_CALENDAR_BYTES };
-    s->why[0] = '\0';
+    s->curl_error[0] = '\0';
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, s->why);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep_body);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, s->curl_error);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, append_body);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &s->body);
     curl_easy_setopt(h, CURLOPT_PRIVATE, s);
     curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* the next request is minutes away */
     curl_multi_add_handle(c->multi, h);
-    c->requests++;
+    c->nrequests++;
 }
 
 static void end_request(struct calendars *c, struct source *s)
@@ -176,7 +176,7 @@ static void end_request(struct calendars *c, struct source *s)
     curl_multi_remove_handle(c->multi, s->request.easy);
     kap_input_request_end(&s->request);
     kap_buf_done(&s->body);
-    c->requests--;
+    c->nrequests--;
 }
 
 static enum kap_status check_response(const struct source *s, CURLcode code, struct kap_error *err)
@@ -186,23 +186,23 @@ static enum kap_status check_response(const struct source *s, CURLcode code, str
     if (s->body.failed)
         return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d MiB", KAP_CALENDAR_BYTES >> 20);
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, s->why));
+        return kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, s->curl_error));
     return status == 200 ? KAP_OK : kap_fail(err, KAP_EIO, "the server of the calendar answered %ld", status);
 }
 
-static void take_responses(struct calendars *c)
+static void process_responses(struct calendars *c)
 {
     int left;
     curl_multi_perform(c->multi, &left);
-    for (const CURLMsg *m; !atomic_load(&c->ends) && (m = curl_multi_info_read(c->multi, &left)) != NULL;) {
+    for (const CURLMsg *m; !atomic_load(&c->is_stopping) && (m = curl_multi_info_read(c->multi, &left)) != NULL;) {
         struct kap_error err;
         void *private = NULL;
         curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &private);
         struct source *s = private;
         if (check_response(s, m->data.result, &err) == KAP_OK)
-            use_text(c, s, kap_buf_str(&s->body));
+            handle_fetched_text(c, s, kap_buf_str(&s->body));
         else
-            use_failure(c, s, err.msg);
+            handle_failure(c, s, err.msg);
         end_request(c, s);
     }
 }
@@ -212,24 +212,24 @@ static void read_file(const struct calendars *c, struct source *s)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     if (kap_calendar_file_read(s->address.p, &text, &err) == KAP_OK)
-        use_text(c, s, kap_buf_str(&text));
+        handle_fetched_text(c, s, kap_buf_str(&text));
     else
-        use_failure(c, s, err.msg);
+        handle_failure(c, s, err.msg);
 }
 
 /* Returns how many milliseconds may pass until the next call. */
-static int begin_due(struct calendars *c)
+static int start_due_reads(struct calendars *c)
 {
     const int64_t now_ns = kap_clock_mono(c->o->opts.clock);
     int64_t wait_ms = IDLE_MS;
     void *v;
-    for (size_t i = 0; !atomic_load(&c->ends) && kap_map_next(c->sources, &i, NULL, &v);) {
+    for (size_t i = 0; !atomic_load(&c->is_stopping) && kap_map_next(c->sources, &i, NULL, &v);) {
         struct source *s = v;
         const bool is_due = s->due_ns <= now_ns;
         if (is_due && !oncall_is_url(s->address)) {
             s->due_ns = now_ns + READ_EVERY_NS;
             read_file(c, s);
-        } else if (is_due && !s->request.easy && c->requests < REQUESTS) {
+        } else if (is_due && !s->request.easy && c->nrequests < MAX_REQUESTS) {
             s->due_ns = now_ns + READ_EVERY_NS;
             begin_request(c, s);
         }
@@ -257,15 +257,15 @@ static struct source *new_source(const struct plan *p)
                           .address = kap_arena_str(arena, p->schedule->calendar),
                           .zone = kap_arena_str(arena, p->schedule->zone),
                           .user_agent = kap_arena_str(arena, p->schedule->user_agent),
-                          .addressed = p->addressed,
-                          .defined = p->defined,
-                          .wants_copy = true,
+                          .address_serial = p->address_serial,
+                          .definition_serial = p->definition_serial,
+                          .should_load_copy = true,
                           .due_ns = INT64_MIN };
     return s;
 }
 
 /* A schedule that was defined again gets a new source, which is due at once. The others are left alone. */
-static void follow_schedules(struct calendars *c)
+static void sync_sources(struct calendars *c)
 {
     struct kap_map *before = c->sources;
     void *v;
@@ -276,13 +276,14 @@ static void follow_schedules(struct calendars *c)
         const struct source *s = kap_map_get(before, p->schedule->id);
         if (p->schedule->calendar.n)
             kap_map_put(c->sources, p->schedule->id,
-                        s && s->defined == p->defined ? kap_map_del(before, p->schedule->id) : new_source(p));
+                        s && s->definition_serial == p->definition_serial ? kap_map_del(before, p->schedule->id)
+                                                                          : new_source(p));
     }
     kap_unlock(&c->o->lock);
     for (size_t i = 0; kap_map_next(before, &i, NULL, &v);) {
         struct source *old = v;
         const struct source *s = kap_map_get(c->sources, old->schedule);
-        if (!s || s->addressed != old->addressed) {
+        if (!s || s->address_serial != old->address_serial) {
             kap_calendar_copy_remove(c->o->opts.data_dir, old->schedule);
             kap_problem_end(KAP_PROBLEM_CALENDAR_FAILS, old->schedule);
         }
@@ -291,26 +292,26 @@ static void follow_schedules(struct calendars *c)
     kap_map_free(before);
 }
 
-static void use_wanted_copies(const struct calendars *c)
+static void load_pending_copies(const struct calendars *c)
 {
     void *s;
-    for (size_t i = 0; !atomic_load(&c->ends) && kap_map_next(c->sources, &i, NULL, &s);)
-        if (((struct source *)s)->wants_copy)
-            use_copy(c, s);
+    for (size_t i = 0; !atomic_load(&c->is_stopping) && kap_map_next(c->sources, &i, NULL, &s);)
+        if (((struct source *)s)->should_load_copy)
+            load_copy(c, s);
 }
 
-static void *run(void *arg)
+static void *run_refresh_thread(void *arg)
 {
     struct calendars *c = arg;
-    while (!atomic_load(&c->ends)) {
+    while (!atomic_load(&c->is_stopping)) {
         if (atomic_exchange(&c->has_changes, false)) {
-            follow_schedules(c);
-            use_wanted_copies(c);
+            sync_sources(c);
+            load_pending_copies(c);
         }
-        take_responses(c);
-        curl_multi_poll(c->multi, NULL, 0, begin_due(c), NULL);
+        process_responses(c);
+        curl_multi_poll(c->multi, NULL, 0, start_due_reads(c), NULL);
     }
-    follow_schedules(c); /* removes the copy of a schedule that was deleted just before the stop */
+    sync_sources(c); /* removes the copy of a schedule that was deleted just before the stop */
     return NULL;
 }
 
@@ -323,7 +324,7 @@ static enum kap_status read_copy_between(const char *data_dir, const struct sour
     struct kap_calendar *calendar;
     if (!kap_calendar_copy_read(data_dir, s->schedule, s->address, &text))
         return kap_fail(err, KAP_EIO, "the calendar has no stored copy, so only the next 92 days are known");
-    KAP_TRY(parse(s->zone, kap_buf_str(&text), from_ns, to_ns, &calendar, err));
+    KAP_TRY(parse_calendar(s->zone, kap_buf_str(&text), from_ns, to_ns, &calendar, err));
     if (calendar->left_out > left_out) { /* the problems of the schedule do not name these */
         kap_calendar_free(calendar);
         return kap_fail(err, KAP_EINVAL, "the calendar has too many repetitions for this range of time");
@@ -332,8 +333,8 @@ static enum kap_status read_copy_between(const char *data_dir, const struct sour
     return KAP_OK;
 }
 
-enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
-                                        struct kap_calendar **ret, struct kap_error *err)
+enum kap_status oncall_read_calendar_range(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns,
+                                           int64_t to_ns, struct kap_calendar **ret, struct kap_error *err)
 {
     *ret = NULL;
     kap_lock(&o->lock);
@@ -352,7 +353,7 @@ enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str sch
 
 /* --- life --- */
 
-static struct kap_str address_of(void *ctx, struct kap_str schedule)
+static struct kap_str get_address(void *ctx, struct kap_str schedule)
 {
     const struct source *s = kap_map_get(((const struct calendars *)ctx)->sources, schedule);
     return s ? s->address : KAP_STR("");
@@ -374,10 +375,10 @@ enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *e
     c->o = o;
     c->sources = kap_map_new();
     c->multi = curl_multi_init();
-    follow_schedules(c);
-    kap_calendar_copies_tidy(o->opts.data_dir, address_of, c);
-    use_wanted_copies(c);
-    if (!c->multi || kap_thread_start(&c->thread, "calendars", run, c) != 0) {
+    sync_sources(c);
+    kap_calendar_copies_tidy(o->opts.data_dir, get_address, c);
+    load_pending_copies(c);
+    if (!c->multi || kap_thread_start(&c->thread, "calendars", run_refresh_thread, c) != 0) {
         free_calendars(c);
         return kap_fail(err, KAP_EINTERNAL, "cannot start the thread that reads calendars");
     }
@@ -400,7 +401,7 @@ void oncall_calendars_stop(struct kap_oncall *o)
     kap_unlock(&o->lock);
     if (!c)
         return;
-    atomic_store(&c->ends, true);
+    atomic_store(&c->is_stopping, true);
     curl_multi_wakeup(c->multi);
     kap_thread_join(c->thread);
     free_calendars(c);

@@ -5,7 +5,7 @@
 #include "config/config.h"
 
 /* What precedes "://". Empty: it is a path. */
-static struct kap_str scheme_of(struct kap_str calendar)
+static struct kap_str get_scheme(struct kap_str calendar)
 {
     const struct kap_str s = kap_str_trim(calendar);
     return s.n && s.p[0] != '/' ? kap_url_split(s).scheme : KAP_STR("");
@@ -18,7 +18,7 @@ static bool is_webcal(struct kap_str scheme)
 
 bool oncall_is_url(struct kap_str calendar)
 {
-    return kap_url_is_http(kap_str_trim(calendar)) || is_webcal(scheme_of(calendar));
+    return kap_url_is_http(kap_str_trim(calendar)) || is_webcal(get_scheme(calendar));
 }
 
 enum kap_status kap_calendar_source_check(struct kap_str calendar, struct kap_error *err)
@@ -26,14 +26,14 @@ enum kap_status kap_calendar_source_check(struct kap_str calendar, struct kap_er
     struct kap_url url;
     if (oncall_is_url(calendar))
         return kap_url_parse(calendar, &url, err);
-    if (scheme_of(calendar).n)
+    if (get_scheme(calendar).n)
         return kap_fail(err, KAP_EINVAL, "must begin with https://, http:// or webcal://, or be the path of a file");
     return KAP_OK;
 }
 
 void kap_calendar_source_url(struct kap_str calendar, struct kap_buf *out)
 {
-    const struct kap_str s = kap_str_trim(calendar), scheme = scheme_of(calendar);
+    const struct kap_str s = kap_str_trim(calendar), scheme = get_scheme(calendar);
     kap_buf_add(out, is_webcal(scheme) ? KAP_STR("https") : scheme);
     kap_buf_addn(out, s.p + scheme.n, s.n - scheme.n);
 }

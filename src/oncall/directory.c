@@ -22,7 +22,7 @@ struct kap_directory {
 
 /* --- names --- */
 
-static void fold(struct kap_str name, struct kap_buf *out)
+static void fold_name(struct kap_str name, struct kap_buf *out)
 {
     bool after_space = false;
     while (name.n) {
@@ -57,7 +57,7 @@ void kap_directory_free(struct kap_directory *d)
     kap_arena_free(d->arena);
 }
 
-static void put(struct kap_directory *d, struct kap_str key, struct kap_str person, enum kap_name_rank rank)
+static void put_name(struct kap_directory *d, struct kap_str key, struct kap_str person, enum kap_name_rank rank)
 {
     struct name *known = kap_map_get(d->names, key);
     if (known && known->rank <= rank) {
@@ -74,22 +74,22 @@ static void put(struct kap_directory *d, struct kap_str key, struct kap_str pers
 void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank)
 {
     KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
-    fold(name, &folded);
+    fold_name(name, &folded);
     if (folded.n)
-        put(d, kap_buf_str(&folded), person, rank);
+        put_name(d, kap_buf_str(&folded), person, rank);
     kap_buf_addf(&exact, " %.*s", KAP_STR_ARG(name));
     if (rank == KAP_NAME_ID)
-        put(d, kap_buf_str(&exact), person, rank);
+        put_name(d, kap_buf_str(&exact), person, rank);
 }
 
 /* Empty: nobody. */
-static struct kap_str person_of(const struct kap_directory *d, struct kap_str text)
+static struct kap_str find_person(const struct kap_directory *d, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
     text = kap_str_trim(text);
     if (kap_map_len(d->names) == 0)
         return kap_id_valid(text) ? text : KAP_STR("");
-    fold(text, &folded);
+    fold_name(text, &folded);
     const struct name *name = kap_map_get(d->names, kap_buf_str(&folded));
     if (name && name->is_ambiguous) {
         kap_buf_addf(&exact, " %.*s", KAP_STR_ARG(text));
@@ -100,7 +100,7 @@ static struct kap_str person_of(const struct kap_directory *d, struct kap_str te
 
 static bool add_if_person(const struct kap_directory *d, struct kap_str text, struct kap_named *ret)
 {
-    const struct kap_str person = person_of(d, text);
+    const struct kap_str person = find_person(d, text);
     bool is_new = person.n > 0;
     for (size_t i = 0; i < ret->n && is_new; i++)
         is_new = !kap_str_eq(ret->people[i], person);
@@ -111,18 +111,18 @@ static bool add_if_person(const struct kap_directory *d, struct kap_str text, st
 
 /* --- titles --- */
 
-static bool has_at(struct kap_str s, size_t i, const char *text)
+static bool has_text_at(struct kap_str s, size_t i, const char *text)
 {
     return s.n - i >= strlen(text) && strncasecmp(s.p + i, text, strlen(text)) == 0;
 }
 
 /* Cuts off the text before the first of the separators, and that separator. The list ends with NULL. */
-static struct kap_str cut(struct kap_str *s, const char *const *separators)
+static struct kap_str cut_at_separator(struct kap_str *s, const char *const *separators)
 {
     const struct kap_str all = *s;
     for (size_t i = 0; i < all.n; i++)
         for (const char *const *one = separators; *one; one++)
-            if ((all.p[i] | 0x20) == (**one | 0x20) && has_at(all, i, *one)) {
+            if ((all.p[i] | 0x20) == (**one | 0x20) && has_text_at(all, i, *one)) {
                 *s = kap_strn(all.p + i + strlen(*one), all.n - i - strlen(*one));
                 return kap_str_trim(kap_strn(all.p, i));
             }
@@ -133,15 +133,15 @@ static struct kap_str cut(struct kap_str *s, const char *const *separators)
 /* The rest of these titles is the name of a schedule, which must not be taken for a person:
  *     On Call - NAME - SCHEDULE                        PagerDuty
  *     NAME (user) is on call for schedule: SCHEDULE.   Opsgenie */
-static struct kap_str without_schedule(struct kap_str title)
+static struct kap_str strip_schedule_name(struct kap_str title)
 {
     static const char pagerduty[] = "On Call - ";
     static const char *const dash[] = { " - ", NULL };
     static const char *const opsgenie[] = { " (user) is on call for schedule", " is on call for schedule", NULL };
-    if (!has_at(title, 0, pagerduty))
-        return cut(&title, opsgenie);
+    if (!has_text_at(title, 0, pagerduty))
+        return cut_at_separator(&title, opsgenie);
     title = kap_strn(title.p + strlen(pagerduty), title.n - strlen(pagerduty));
-    return cut(&title, dash);
+    return cut_at_separator(&title, dash);
 }
 
 /* "Database: ann", "Primary (ann)", "ann on call". A name among other words does not count: "Lunch with ann" puts nobody
@@ -153,7 +153,7 @@ static bool add_parts(const struct kap_directory *d, struct kap_str item, struct
                                               " on-call", " oncall", "on call ", "on-call ", "oncall ",     NULL };
     bool has_any = false;
     while (item.n)
-        has_any |= add_if_person(d, cut(&item, separators), ret);
+        has_any |= add_if_person(d, cut_at_separator(&item, separators), ret);
     return has_any;
 }
 
@@ -161,7 +161,7 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
 {
     static const char *const commas[] = { ",", ";", "&", "/", " + ", " and ", NULL };
     while (list.n) {
-        const struct kap_str item = cut(&list, commas);
+        const struct kap_str item = cut_at_separator(&list, commas);
         if (item.n && !add_if_person(d, item, ret) && !(by_parts && add_parts(d, item, ret)) && !ret->has_unknown) {
             ret->has_unknown = true;
             ret->unknown = item;
@@ -172,12 +172,12 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
 /* --- absences --- */
 
 /* Whether the text has the name of a person among its words, who is not one of those that the title names. */
-static bool mentions_other(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
+static bool mentions_other_person(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
 {
     static const char *const spaces[] = { " ", "'", "\u2019", NULL };
     struct kap_named all = *named;
     while (text.n && kap_map_len(d->names))
-        (void)add_if_person(d, cut(&text, spaces), &all);
+        (void)add_if_person(d, cut_at_separator(&text, spaces), &all);
     return all.n > named->n;
 }
 
@@ -187,10 +187,10 @@ static bool has_absence(const struct kap_directory *d, struct kap_str title, con
     static const char *const separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
                                               " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
     while (title.n) {
-        const struct kap_str part = cut(&title, separators);
-        const bool is_name = kap_map_len(d->names) && person_of(d, part).n;
+        const struct kap_str part = cut_at_separator(&title, separators);
+        const bool is_name = kap_map_len(d->names) && find_person(d, part).n;
         if (!is_name && kap_classify_remark(part) == KAP_REMARK_ABSENCE &&
-            !(named->n && mentions_other(d, part, named)))
+            !(named->n && mentions_other_person(d, part, named)))
             return true;
     }
     return false;
@@ -198,7 +198,7 @@ static bool has_absence(const struct kap_directory *d, struct kap_str title, con
 
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
 {
-    const struct kap_str names = without_schedule(label->title);
+    const struct kap_str names = strip_schedule_name(label->title);
     *ret = (struct kap_named){ 0 };
     const bool is_name = add_if_person(d, names, ret); /* a name may have a comma: "Miller, Ann" */
     if (!is_name)

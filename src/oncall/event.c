@@ -4,11 +4,11 @@
 #include "base/mem.h"
 #include "base/text.h"
 
-enum { QUOTED = 60, TITLE_BYTES = 1000, ATTENDEES = 100 };
+enum { MAX_QUOTED_BYTES = 60, TITLE_BYTES = 1000, MAX_ATTENDEES = 100 };
 
 /* --- problems --- */
 
-void event_note(struct reading *r, struct event *e, const char *format, ...)
+void event_set_problem(struct calendar_reader *r, struct event *e, const char *format, ...)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     va_list arguments;
@@ -20,12 +20,13 @@ void event_note(struct reading *r, struct event *e, const char *format, ...)
     e->problem = kap_arena_str(r->arena, kap_buf_str(&text));
 }
 
-static struct kap_str quoted(struct reading *r, struct kap_str value)
+static struct kap_str shorten_for_message(struct calendar_reader *r, struct kap_str value)
 {
-    return kap_utf8_cut(kap_ical_text(kap_strn(value.p, KAP_MIN(value.n, (size_t)2 * QUOTED)), r->arena), QUOTED);
+    return kap_utf8_cut(kap_ical_text(kap_strn(value.p, KAP_MIN(value.n, (size_t)2 * MAX_QUOTED_BYTES)), r->arena),
+                        MAX_QUOTED_BYTES);
 }
 
-void event_report(struct reading *r, const struct event *e)
+void event_report_problem(struct calendar_reader *r, const struct event *e)
 {
     enum { DATE = 8 };
     struct kap_calendar *c = r->calendar;
@@ -33,7 +34,7 @@ void event_report(struct reading *r, const struct event *e)
     struct kap_ical_time start;
     if (e->problem.n == 0 || c->nproblems == KAP_CALENDAR_PROBLEMS)
         return;
-    const struct kap_str title = quoted(r, kap_ical_value(e->source, "SUMMARY"));
+    const struct kap_str title = shorten_for_message(r, kap_ical_value(e->source, "SUMMARY"));
     const struct kap_str day = kap_utf8_cut(kap_ical_value(e->source, "DTSTART"), DATE);
     kap_buf_addf(&text, "calendar entry \"%.*s\"", KAP_STR_ARG(title));
     if (kap_ical_time(day, &start))
@@ -45,34 +46,34 @@ void event_report(struct reading *r, const struct event *e)
 
 /* --- times --- */
 
-bool event_moment(struct reading *r, struct event *e, const struct kap_ical_property *p, struct kap_str value,
-                  struct moment *ret)
+bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct kap_ical_property *p,
+                        struct kap_str value, struct moment *ret)
 {
     const struct kap_tz *of_schedule = kap_zones_of_schedule(r->zones);
     struct kap_ical_time t;
     if (!kap_ical_time(value, &t)) {
-        const struct kap_str shown = quoted(r, value);
-        event_note(r, e, "%.*s \"%.*s\" is not a time", KAP_STR_ARG(p->name), KAP_STR_ARG(shown));
+        const struct kap_str shown = shorten_for_message(r, value);
+        event_set_problem(r, e, "%.*s \"%.*s\" is not a time", KAP_STR_ARG(p->name), KAP_STR_ARG(shown));
         return false;
     }
     *ret = (struct moment){ t.local_s, t.is_date ? of_schedule : NULL, .is_date = t.is_date };
     if (t.is_date || t.is_utc)
         return true;
     const struct kap_str name = kap_ical_parameter(p, "TZID");
-    r->steps -= (int64_t)p->parameters.n / 16; /* they are read again for each value of a list */
+    r->steps_left -= (int64_t)p->parameters.n / 16; /* they are read again for each value of a list */
     ret->is_floating = name.n == 0;
     ret->zone = name.n ? kap_zones_find(r->zones, name) : r->floating;
     if (ret->zone)
         return true;
-    const struct kap_str shown = quoted(r, name);
-    event_note(r, e, "the time zone \"%.*s\" is unknown, so that of the schedule is used", KAP_STR_ARG(shown));
+    const struct kap_str shown = shorten_for_message(r, name);
+    event_set_problem(r, e, "the time zone \"%.*s\" is unknown, so that of the schedule is used", KAP_STR_ARG(shown));
     ret->zone = of_schedule;
     return true;
 }
 
 /* Calendar programs show each repetition with the same time of the day at its end, also across a change of the clocks.
  * So a weekly shift from Monday 09:00 to Monday 09:00 leaves no gap. */
-struct length event_length(struct moment start, struct moment end)
+struct length event_compute_length(struct moment start, struct moment end)
 {
     const int64_t end_s = end.zone == start.zone ? end.local_s : kap_tz_to_local(start.zone, moment_instant_s(end));
     struct length length = { .local_s = end_s - start.local_s };
@@ -85,31 +86,31 @@ int64_t event_end_s(struct moment start, struct length length)
     return kap_tz_to_utc(start.zone, start.local_s + length.local_s, KAP_TZ_RFC5545) + length.exact_s;
 }
 
-static bool read_length(struct reading *r, struct event *e)
+static bool read_length(struct calendar_reader *r, struct event *e)
 {
     const struct kap_ical_property *end = kap_ical_find(e->source->properties, "DTEND");
     const struct kap_ical_property *duration = kap_ical_find(e->source->properties, "DURATION");
     struct kap_ical_duration d = { 0 };
     struct moment m;
-    if (end && !event_moment(r, e, end, end->value, &m))
+    if (end && !event_parse_moment(r, e, end, end->value, &m))
         return false;
     if (!end && duration && !kap_ical_duration(duration->value, &d)) {
-        const struct kap_str shown = quoted(r, duration->value);
-        event_note(r, e, "DURATION \"%.*s\" is not a duration", KAP_STR_ARG(shown));
+        const struct kap_str shown = shorten_for_message(r, duration->value);
+        event_set_problem(r, e, "DURATION \"%.*s\" is not a duration", KAP_STR_ARG(shown));
         return false;
     }
-    e->length = end ? event_length(e->start, m) : (struct length){ d.days * KAP_DAY_S, d.exact_s };
+    e->length = end ? event_compute_length(e->start, m) : (struct length){ d.days * KAP_DAY_S, d.exact_s };
     if (e->start.is_date) /* PT24H of a whole day ends at midnight too */
         e->length = (struct length){ .local_s = e->length.local_s + e->length.exact_s };
     const int64_t lasts_s = e->length.local_s + e->length.exact_s;
     if (lasts_s == 0 && e->start.is_date)
         e->length.local_s = KAP_DAY_S;
     else if (lasts_s <= 0)
-        event_note(r, e, "it does not end after it begins");
+        event_set_problem(r, e, "it does not end after it begins");
     return true;
 }
 
-static int64_t stamp_of(const struct kap_ical_component *source)
+static int64_t read_stamp(const struct kap_ical_component *source)
 {
     struct kap_ical_time t;
     const bool has_stamp = kap_ical_time(kap_ical_value(source, "LAST-MODIFIED"), &t) ||
@@ -117,18 +118,18 @@ static int64_t stamp_of(const struct kap_ical_component *source)
     return has_stamp ? t.local_s : 0;
 }
 
-void event_read(struct reading *r, const struct kap_ical_component *source, struct event *ret)
+void event_read(struct calendar_reader *r, const struct kap_ical_component *source, struct event *ret)
 {
     const struct kap_ical_property *start = kap_ical_find(source->properties, "DTSTART");
     const struct kap_ical_property *changed = kap_ical_find(source->properties, "RECURRENCE-ID");
     *ret = (struct event){ .source = source,
                            .uid = kap_ical_value(source, "UID"),
-                           .stamp_s = stamp_of(source),
+                           .stamp_s = read_stamp(source),
                            .is_cancelled = kap_str_is_nocase(kap_ical_value(source, "STATUS"), "CANCELLED") };
     ret->has_rule = kap_ical_find(source->properties, "RRULE");
     ret->has_names = kap_ical_find(source->properties, "SUMMARY") || kap_ical_find(source->properties, "ATTENDEE");
     (void)kap_str_to_i64(kap_ical_value(source, "SEQUENCE"), &ret->sequence);
-    if (changed && !event_moment(r, ret, changed, changed->value, &ret->changed)) {
+    if (changed && !event_parse_moment(r, ret, changed, changed->value, &ret->recurrence_id)) {
         ret->uid = KAP_STR(""); /* it must not replace its series */
         return;
     }
@@ -137,13 +138,13 @@ void event_read(struct reading *r, const struct kap_ical_component *source, stru
         ret->is_change = true;
         ret->changes_future = kap_str_is_nocase(range, "THISANDFUTURE");
         if (range.n && !ret->changes_future)
-            event_note(r, ret, "its RANGE is not understood, so it changes one repetition");
+            event_set_problem(r, ret, "its RANGE is not understood, so it changes one repetition");
     }
     if (ret->is_cancelled)
         return;
     if (!start)
-        event_note(r, ret, "it has no DTSTART");
-    ret->has_times = start && event_moment(r, ret, start, start->value, &ret->start) && read_length(r, ret);
+        event_set_problem(r, ret, "it has no DTSTART");
+    ret->has_times = start && event_parse_moment(r, ret, start, start->value, &ret->start) && read_length(r, ret);
 }
 
 /* --- whom it names --- */
@@ -167,31 +168,31 @@ static void add_attendee(const struct kap_ical_property *p, struct kap_arena *ar
     if (kap_str_is_nocase(kap_ical_parameter(p, "PARTSTAT"), "DECLINED") ||
         kap_str_is_nocase(kap_ical_parameter(p, "ROLE"), "NON-PARTICIPANT"))
         return;
-    ret->attendees = KAP_ARENA_ROOM(arena, ret->attendees, ret->nattendees);
+    ret->attendees = KAP_ARENA_GROW(arena, ret->attendees, ret->nattendees);
     ret->attendees[ret->nattendees++] = (struct kap_attendee){
         kap_ical_text(kap_strn(p->value.p + scheme, p->value.n - scheme), arena),
         kap_ical_text(kap_ical_parameter(p, "CN"), arena),
     };
 }
 
-size_t event_label(struct reading *r, struct event *e)
+size_t event_get_label(struct calendar_reader *r, struct event *e)
 {
-    enum { OVERRIDE = 100 };
+    enum { OVERRIDE_PRIORITY = 100 };
     struct kap_calendar *c = r->calendar;
     struct kap_calendar_label label = { 0 };
     if (e->label)
         return e->label - 1;
     read_title(kap_ical_text(kap_ical_value(e->source, "SUMMARY"), c->arena), &label);
     if (kap_str_is(kap_ical_value(e->source, "PRIORITY"), "1"))
-        label.priority += OVERRIDE;
+        label.priority += OVERRIDE_PRIORITY;
     label.is_out_of_office = kap_str_is_nocase(kap_ical_value(e->source, "X-MICROSOFT-CDO-BUSYSTATUS"), "OOF");
     for (const struct kap_ical_property *p = e->source->properties; (p = kap_ical_find(p, "ATTENDEE")); p = p->next) {
-        if (label.nattendees == ATTENDEES)
-            event_note(r, e, "only its first %d attendees are read", ATTENDEES);
+        if (label.nattendees == MAX_ATTENDEES)
+            event_set_problem(r, e, "only its first %d attendees are read", MAX_ATTENDEES);
         else
             add_attendee(p, c->arena, &label);
     }
-    c->labels = KAP_ARENA_ROOM(c->arena, c->labels, c->nlabels);
+    c->labels = KAP_ARENA_GROW(c->arena, c->labels, c->nlabels);
     c->labels[c->nlabels] = label;
     e->label = ++c->nlabels;
     return e->label - 1;

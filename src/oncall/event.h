@@ -6,13 +6,13 @@
 #include "oncall/calendar.h"
 #include "oncall/zones.h"
 
-struct reading {
+struct calendar_reader {
     struct kap_calendar *calendar;
     struct kap_arena *arena; /* until the calendar is read */
     struct kap_zones *zones;
     const struct kap_tz *floating; /* of times that name no zone */
     int64_t from_s, to_s;
-    int64_t steps; /* that are left: see recurrence.h */
+    int64_t steps_left; /* that are left: see recurrence.h */
 };
 
 struct moment {
@@ -38,7 +38,7 @@ struct event { /* one VEVENT */
     struct length length;
     bool is_change;      /* of a repetition of the event with the same UID */
     bool changes_future; /* RANGE=THISANDFUTURE */
-    struct moment changed;
+    struct moment recurrence_id;
     size_t label; /* its index plus one; 0: it has none yet */
     struct kap_str problem;
 };
@@ -49,19 +49,20 @@ static inline int64_t moment_instant_s(struct moment m)
 }
 
 /* event.c */
-void event_read(struct reading *r, const struct kap_ical_component *source, struct event *ret);
+void event_read(struct calendar_reader *r, const struct kap_ical_component *source, struct event *ret);
 /* One value of a property. If it is invalid, that is noted as a problem. */
-bool event_moment(struct reading *r, struct event *e, const struct kap_ical_property *p, struct kap_str value,
-                  struct moment *ret);
-struct length event_length(struct moment start, struct moment end);
+bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct kap_ical_property *p,
+                        struct kap_str value, struct moment *ret);
+struct length event_compute_length(struct moment start, struct moment end);
 int64_t event_end_s(struct moment start, struct length length);
-size_t event_label(struct reading *r, struct event *e);
+size_t event_get_label(struct calendar_reader *r, struct event *e);
 /* The first problem of an event is kept. */
-void event_note(struct reading *r, struct event *e, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void event_set_problem(struct calendar_reader *r, struct event *e, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Adds that problem to the calendar. */
-void event_report(struct reading *r, const struct event *e);
+void event_report_problem(struct calendar_reader *r, const struct event *e);
 
 /* series.c: adds the entries of events that have the same UID. */
-void series_add(struct reading *r, struct event *events, size_t n);
+void series_add(struct calendar_reader *r, struct event *events, size_t n);
 
 #endif

@@ -8,11 +8,11 @@
 #include "base/mem.h"
 
 /* The beginning, in UTC, of the month that is so many months after that of the time. */
-static int64_t month_ns(int64_t time_ns, int later)
+static int64_t month_start_ns(int64_t time_ns, int later)
 {
     const struct kap_civil c = kap_civil(time_ns);
     const int month = (int)c.year * 12 + c.month - 1 + later;
-    return kap_date_day((struct kap_date){ month / 12, month % 12 + 1, 1 }) * KAP_DAY_S * KAP_S;
+    return kap_date_to_day((struct kap_date){ month / 12, month % 12 + 1, 1 }) * KAP_DAY_S * KAP_S;
 }
 
 /* A line has at most 75 bytes, and continues after a space. */
@@ -58,8 +58,8 @@ void kap_feed_add(void *feed, const struct kap_shift *s)
 {
     const struct kap_calendar_feed *f = feed;
     for (int64_t from_ns = s->from_ns; s->n && from_ns < s->to_ns;) {
-        const int64_t to_ns = KAP_MIN(month_ns(from_ns - 1, 2), s->to_ns);
-        if (to_ns > month_ns(f->now_ns, -1))
+        const int64_t to_ns = KAP_MIN(month_start_ns(from_ns - 1, 2), s->to_ns);
+        if (to_ns > month_start_ns(f->now_ns, -1))
             add_entry(f, s, from_ns, to_ns);
         from_ns = to_ns;
     }
@@ -70,7 +70,7 @@ struct kap_calendar_feed kap_feed_begin(struct kap_buf *out, struct kap_str sche
     KAP_AUTO_FREE char *name = kap_asprintf("X-WR-CALNAME:%.*s", KAP_STR_ARG(schedule));
     kap_buf_adds(out, "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Kapacitor//On call//EN\r\n");
     add_line(out, kap_str(name));
-    return (struct kap_calendar_feed){ out, schedule, now_ns, month_ns(now_ns, -2), month_ns(now_ns, 4) };
+    return (struct kap_calendar_feed){ out, schedule, now_ns, month_start_ns(now_ns, -2), month_start_ns(now_ns, 4) };
 }
 
 void kap_feed_end(const struct kap_calendar_feed *f)

@@ -54,7 +54,7 @@ static struct kap_ical_property split_line(struct kap_str line)
 
 /* --- components --- */
 
-enum { DEPTH = 8, LINES = 1000000, QUOTED = 40 };
+enum { MAX_DEPTH = 8, MAX_LINES = 1000000, MAX_QUOTED_BYTES = 40 };
 
 struct parser {
     struct kap_arena *arena;
@@ -62,17 +62,17 @@ struct parser {
         struct kap_str name;
         struct kap_ical_component **child;   /* where the next one is linked */
         struct kap_ical_property **property; /* the same */
-    } open[DEPTH + 1];                       /* [0] is the file */
+    } open[MAX_DEPTH + 1];                   /* [0] is the file */
     size_t depth;
 };
 
-static enum kap_status begin(struct parser *p, struct kap_str name, struct kap_error *err)
+static enum kap_status begin_component(struct parser *p, struct kap_str name, struct kap_error *err)
 {
-    if (p->depth == DEPTH)
-        return kap_fail(err, KAP_ELIMIT, "its components are nested more than %d deep", DEPTH);
+    if (p->depth == MAX_DEPTH)
+        return kap_fail(err, KAP_ELIMIT, "its components are nested more than %d deep", MAX_DEPTH);
     if (p->depth > 1 && kap_str_is_nocase(name, "VEVENT"))
         return kap_fail(err, KAP_EINVAL, "END:%.*s is missing",
-                        KAP_STR_ARG(kap_utf8_cut(p->open[p->depth].name, QUOTED)));
+                        KAP_STR_ARG(kap_utf8_cut(p->open[p->depth].name, MAX_QUOTED_BYTES)));
     struct kap_ical_component *c = KAP_ARENA_NEW(p->arena, struct kap_ical_component);
     c->name = kap_arena_str(p->arena, name);
     *p->open[p->depth].child = c;
@@ -82,25 +82,26 @@ static enum kap_status begin(struct parser *p, struct kap_str name, struct kap_e
 }
 
 /* A misspelt name ends the innermost component. The name of an outer one shows that lines are missing. */
-static enum kap_status end(struct parser *p, struct kap_str name, struct kap_error *err)
+static enum kap_status end_component(struct parser *p, struct kap_str name, struct kap_error *err)
 {
     const struct kap_str innermost = p->open[p->depth--].name;
     for (size_t i = 1; i <= p->depth && !kap_str_is_nocase(name, innermost.p); i++)
         if (kap_str_is_nocase(name, p->open[i].name.p))
-            return kap_fail(err, KAP_EINVAL, "END:%.*s is missing", KAP_STR_ARG(kap_utf8_cut(innermost, QUOTED)));
+            return kap_fail(err, KAP_EINVAL, "END:%.*s is missing",
+                            KAP_STR_ARG(kap_utf8_cut(innermost, MAX_QUOTED_BYTES)));
     return KAP_OK;
 }
 
-static enum kap_status take_line(struct parser *p, struct kap_ical_property line, struct kap_error *err)
+static enum kap_status add_line(struct parser *p, struct kap_ical_property line, struct kap_error *err)
 {
     struct level *top = &p->open[p->depth];
     const bool begins = kap_str_is_nocase(line.name, "BEGIN");
     if (line.name.n == 0 || (p->depth == 0 && !(begins && kap_str_is_nocase(line.value, "VCALENDAR"))))
         return KAP_OK;
     if (begins)
-        return begin(p, line.value, err);
+        return begin_component(p, line.value, err);
     if (kap_str_is_nocase(line.name, "END"))
-        return end(p, line.value, err);
+        return end_component(p, line.value, err);
     struct kap_ical_property *property = KAP_ARENA_NEW(p->arena, struct kap_ical_property);
     *property = line;
     *top->property = property;
@@ -122,10 +123,10 @@ enum kap_status kap_ical_parse(struct kap_str text, struct kap_arena *arena, con
     struct kap_str rest = unfold(text, arena);
     for (size_t lines = 0; rest.n; lines++) {
         const size_t n = (size_t)((const char *)memchr(rest.p, '\n', rest.n) - rest.p);
-        const size_t mark = kap_utf8_mark(kap_strn(rest.p, n));
-        if (lines > LINES)
-            return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d lines", LINES);
-        KAP_TRY(take_line(&p, split_line(kap_strn(rest.p + mark, n - mark)), err));
+        const size_t bom_bytes = kap_utf8_bom_length(kap_strn(rest.p, n));
+        if (lines > MAX_LINES)
+            return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d lines", MAX_LINES);
+        KAP_TRY(add_line(&p, split_line(kap_strn(rest.p + bom_bytes, n - bom_bytes)), err));
         rest = kap_strn(rest.p + n + 1, rest.n - n - 1);
     }
     if (!first)
@@ -178,7 +179,7 @@ struct kap_str kap_ical_text(struct kap_str value, struct kap_arena *arena)
 }
 
 /* -1: they are not all digits. */
-static int number_at(const char *p, size_t digits)
+static int parse_digits(const char *p, size_t digits)
 {
     int n = 0;
     for (size_t i = 0; i < digits; i++) {
@@ -195,15 +196,16 @@ bool kap_ical_time(struct kap_str value, struct kap_ical_time *ret)
     const bool is_utc = value.n == TIME + 1 && (value.p[TIME] | 0x20) == 'z';
     if (value.n != DATE && !((value.n == TIME || is_utc) && (value.p[DATE] | 0x20) == 't'))
         return false;
-    const struct kap_date date = { number_at(value.p, 4), number_at(value.p + 4, 2), number_at(value.p + 6, 2) };
-    if (date.year < 0 || date.month < 1 || date.month > 12 || kap_day_date(kap_date_day(date)).day != date.day)
+    const struct kap_date date = { parse_digits(value.p, 4), parse_digits(value.p + 4, 2),
+                                   parse_digits(value.p + 6, 2) };
+    if (date.year < 0 || date.month < 1 || date.month > 12 || kap_day_to_date(kap_date_to_day(date)).day != date.day)
         return false;
-    const int clock = value.n == DATE ? 0 : number_at(value.p + DATE + 1, 6);
+    const int clock = value.n == DATE ? 0 : parse_digits(value.p + DATE + 1, 6);
     const int hour = clock / 10000, minute = clock / 100 % 100, second = clock % 100;
     if (clock < 0 || clock > 240000 || minute > 59 || second > 60)
         return false;
-    *ret = (struct kap_ical_time){ kap_date_day(date) * KAP_DAY_S + hour * 3600 + minute * 60 + second, value.n == DATE,
-                                   is_utc };
+    *ret = (struct kap_ical_time){ kap_date_to_day(date) * KAP_DAY_S + hour * 3600 + minute * 60 + second,
+                                   value.n == DATE, is_utc };
     return true;
 }
 
@@ -227,7 +229,7 @@ bool kap_ical_duration(struct kap_str value, struct kap_ical_duration *ret)
             continue;
         }
         size_t digits = 0;
-        while (i + digits < value.n && digits < DIGITS && number_at(value.p + i + digits, 1) >= 0)
+        while (i + digits < value.n && digits < DIGITS && parse_digits(value.p + i + digits, 1) >= 0)
             digits++;
         if (digits == 0 || i + digits == value.n)
             return false;
@@ -235,7 +237,7 @@ bool kap_ical_duration(struct kap_str value, struct kap_ical_duration *ret)
             unit++;
         if (unit == KAP_COUNT(units) || in_time != (units[unit].seconds > 0))
             return false;
-        const int64_t n = (int64_t)sign * number_at(value.p + i, digits);
+        const int64_t n = (int64_t)sign * parse_digits(value.p + i, digits);
         d.days += n * units[unit].days;
         d.exact_s += n * units[unit++].seconds;
         i += digits + 1;
@@ -249,7 +251,7 @@ bool kap_ical_duration(struct kap_str value, struct kap_ical_duration *ret)
 enum { DAYS_OF_400_YEARS = 146097 };
 
 /* Years are counted from March here, so that a leap day is the last day of its year. */
-int64_t kap_date_day(struct kap_date date)
+int64_t kap_date_to_day(struct kap_date date)
 {
     enum { DAYS_BEFORE_1970 = 719468 };
     const int64_t year = date.year - (date.month < 3), month = date.month < 3 ? date.month + 9 : date.month - 3;
@@ -257,14 +259,14 @@ int64_t kap_date_day(struct kap_date date)
     return year * 365 + leap_days + (153 * month + 2) / 5 + date.day - 1 - DAYS_BEFORE_1970;
 }
 
-struct kap_date kap_day_date(int64_t day)
+struct kap_date kap_day_to_date(int64_t day)
 {
     struct kap_date date = { (int)(1971 + kap_floor_div(day * 400, DAYS_OF_400_YEARS)), 1, 1 };
-    while (kap_date_day(date) > day)
+    while (kap_date_to_day(date) > day)
         date.year--;
-    date.month = KAP_MIN((int)(day - kap_date_day(date)) / 28 + 1, 12);
-    while (kap_date_day(date) > day)
+    date.month = KAP_MIN((int)(day - kap_date_to_day(date)) / 28 + 1, 12);
+    while (kap_date_to_day(date) > day)
         date.month--;
-    date.day = (int)(day - kap_date_day(date)) + 1;
+    date.day = (int)(day - kap_date_to_day(date)) + 1;
     return date;
 }

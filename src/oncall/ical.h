@@ -50,8 +50,8 @@ bool kap_ical_duration(struct kap_str value, struct kap_ical_duration *ret);
 struct kap_date {
     int year, month, day;
 };
-int64_t kap_date_day(struct kap_date date); /* the month may be 13 */
-struct kap_date kap_day_date(int64_t day);
+int64_t kap_date_to_day(struct kap_date date); /* the month may be 13 */
+struct kap_date kap_day_to_date(int64_t day);
 
 static inline int64_t kap_floor_div(int64_t a, int64_t b) /* b > 0 */
 {

@@ -4,29 +4,29 @@
 #include "config/definitions/references.h"
 #include "oncall/read.h"
 
-static enum kap_status take(struct kap_oncall *o, enum kap_oncall_kind kind, const struct kap_definition_file *f,
-                            bool *changed, struct kap_error *err)
+static enum kap_status load_definition(struct kap_oncall *o, enum kap_oncall_kind kind,
+                                       const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     json_t *tree;
     KAP_TRY(kap_on_call_read_file(f->text, f->name, &tree, err));
-    json_t *had = kap_oncall_get(o, kind, f->name);
+    json_t *stored = kap_oncall_get(o, kind, f->name);
     enum kap_status st = kap_references_resolve(tree, f->path, err);
-    *changed = st == KAP_OK && !json_equal(had, tree);
+    *changed = st == KAP_OK && !json_equal(stored, tree);
     if (*changed)
         st = kap_oncall_put(o, kind, tree, KAP_HOST_FULL_ACCESS, NULL, err);
-    json_decref(had);
+    json_decref(stored);
     json_decref(tree);
     return st;
 }
 
-static enum kap_status take_person(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+static enum kap_status load_person(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
-    return take(o, KAP_ONCALL_PERSON, f, changed, err);
+    return load_definition(o, KAP_ONCALL_PERSON, f, changed, err);
 }
 
-static enum kap_status take_schedule(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+static enum kap_status load_schedule(void *o, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
-    return take(o, KAP_ONCALL_SCHEDULE, f, changed, err);
+    return load_definition(o, KAP_ONCALL_SCHEDULE, f, changed, err);
 }
 
 static enum kap_status drop_person(void *o, struct kap_str id, struct kap_error *err)
@@ -41,7 +41,7 @@ static enum kap_status drop_schedule(void *o, struct kap_str id, struct kap_erro
 
 /* A schedule names people, so it is loaded after them and deleted before them. */
 const struct kap_definition_folder oncall_folders[] = {
-    { "people", .load_rank = 3, .drop_rank = 2, .take_tree = take_person, .drop = drop_person },
-    { "schedules", .load_rank = 4, .drop_rank = 1, .take_tree = take_schedule, .drop = drop_schedule },
+    { "people", .load_rank = 3, .drop_rank = 2, .load_tree = load_person, .drop = drop_person },
+    { "schedules", .load_rank = 4, .drop_rank = 1, .load_tree = load_schedule, .drop = drop_schedule },
     { 0 },
 };

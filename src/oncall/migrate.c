@@ -17,7 +17,7 @@ static void add_problem(json_t *problems, const struct kap_error *why, const cha
 
 /* Earlier versions took the times from the last word. Of each item before it they read the first three letters, and
  * three more after a dash. They ignored the end of a change. */
-static void add_former_reading(struct kap_str text, enum kap_times form, struct kap_buf *out)
+static void append_legacy_meaning(struct kap_str text, enum kap_times form, struct kap_buf *out)
 {
     enum { LETTERS = 3 };
     const char *blank = memrchr(text.p, ' ', text.n);
@@ -43,12 +43,12 @@ static void add_former_reading(struct kap_str text, enum kap_times form, struct 
 static void migrate_times(json_t *v, enum kap_times form, const char *part, size_t index, json_t *problems)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };
-    struct kap_window windows[KAP_WINDOWS_MOST];
+    struct kap_window windows[KAP_WINDOWS_MAX];
     struct kap_error why;
     size_t n;
     if (!json_is_string(v) || kap_windows_read(v, form, windows, &n, &why) == KAP_OK)
         return;
-    add_former_reading(kap_on_call_text(v), form, &former);
+    append_legacy_meaning(kap_on_call_get_text(v), form, &former);
     (void)kap_wrap(&why, "%s %zu: \"%s\"", part, index + 1, form == KAP_TIMES_MOMENTS ? "change" : "hours");
     KAP_AUTO_FREE char *consequence = kap_asprintf("it is read as \"%s\"", kap_buf_str(&former).p);
     add_problem(problems, &why, consequence);
@@ -89,7 +89,7 @@ json_t *kap_on_call_migrate(json_t *definition)
     drop_unless_text(definition, "zone", problems);
     drop_unless_text(definition, "calendar", problems);
     struct kap_error why;
-    if (kap_calendar_source_check(kap_on_call_text(json_object_get(definition, "calendar")), &why) != KAP_OK) {
+    if (kap_calendar_source_check(kap_on_call_get_text(json_object_get(definition, "calendar")), &why) != KAP_OK) {
         (void)kap_wrap(&why, "\"calendar\"");
         add_problem(problems, &why, "it is tried as it is");
     }

@@ -12,7 +12,7 @@ static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", 
 
 /* --- people --- */
 
-static const struct kap_handler_type *type_of(const char *kind)
+static const struct kap_handler_type *find_contact_type(const char *kind)
 {
     const struct kap_handler_type *const *t = kap_handler_types;
     while (*t && strcmp((*t)->kind, kind) != 0)
@@ -24,17 +24,17 @@ static void free_person(struct person *p)
 {
     if (!p)
         return;
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->ncontacts; i++)
         kap_handler_unref(p->contacts[i].handler);
     json_decref(p->problems);
     kap_arena_free(p->arena);
 }
 
 /* "ann/ntfy", and "ann/ntfy-2" for the second one of that kind. */
-static struct kap_str contact_id(const struct person *p, const char *kind)
+static struct kap_str make_contact_id(const struct person *p, const char *kind)
 {
     size_t same = 1;
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->ncontacts; i++)
         same += strcmp(p->contacts[i].handler->type->kind, kind) == 0;
     return kap_str(same > 1 ? kap_arena_printf(p->arena, "%.*s/%s-%zu", KAP_STR_ARG(p->id), kind, same)
                             : kap_arena_printf(p->arena, "%.*s/%s", KAP_STR_ARG(p->id), kind));
@@ -43,12 +43,12 @@ static struct kap_str contact_id(const struct person *p, const char *kind)
 static enum kap_status make_handler(const struct kap_oncall *o, struct person *p, const struct kap_handler_spec *given,
                                     struct contact *c, struct kap_error *err)
 {
-    const struct kap_handler_type *type = type_of(given->kind);
+    const struct kap_handler_type *type = find_contact_type(given->kind);
     struct kap_handler_env env;
     struct kap_handler_spec spec = *given;
     if (!type)
         return kap_fail(err, KAP_EINVAL, "no handler of the kind \"%s\" sends messages", given->kind);
-    c->id = contact_id(p, type->kind);
+    c->id = make_contact_id(p, type->kind);
     KAP_AUTO_FREE char *id = kap_strndup(c->id.p, c->id.n);
     spec.id = id;
     if (spec.rules.deliver == KAP_DELIVER_BY_KIND && type->deliver < KAP_DELIVER_NEWEST)
@@ -58,7 +58,7 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
     if (spec.rules.group.interval_ns || spec.title || spec.text)
         return kap_fail(err, KAP_EINVAL, "only a handler of a topic can have a group, a title or a text");
     if (o)
-        kap_topics_env(o->opts.topics, type, &env);
+        kap_topics_get_env(o->opts.topics, type, &env);
     return kap_handler_new(type, &spec, o ? &env : NULL, &c->handler, err);
 }
 
@@ -66,7 +66,7 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
 static enum kap_status read_contact(const struct kap_oncall *o, struct person *p, const json_t *json,
                                     struct kap_error *err)
 {
-    struct contact *c = &p->contacts[p->n];
+    struct contact *c = &p->contacts[p->ncontacts];
     struct kap_handler_spec spec;
     if (!json_is_object(json))
         return kap_fail(err, KAP_EINVAL, "must be an object like {\"kind\": \"ntfy\", \"options\": {..}}");
@@ -81,13 +81,13 @@ static enum kap_status read_contact(const struct kap_oncall *o, struct person *p
         return st;
     st = make_handler(o, p, &spec, c, err);
     kap_handler_spec_done(&spec);
-    p->n += st == KAP_OK;
+    p->ncontacts += st == KAP_OK;
     return st;
 }
 
 static void add_name(struct kap_people *list, struct kap_str name, struct kap_arena *arena)
 {
-    list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+    list->v = KAP_ARENA_GROW(arena, list->v, list->n);
     list->v[list->n++] = kap_arena_str(arena, name);
 }
 
@@ -97,7 +97,7 @@ static enum kap_status read_names(struct person *p, const json_t *names, struct 
     const bool is_list = json_is_array(names);
     const size_t n = is_list ? json_array_size(names) : names != NULL;
     for (size_t i = 0; i < n; i++) {
-        const struct kap_str name = kap_str_trim(kap_on_call_text(is_list ? json_array_get(names, i) : names));
+        const struct kap_str name = kap_str_trim(kap_on_call_get_text(is_list ? json_array_get(names, i) : names));
         if (name.n == 0 || i == MOST)
             return kap_fail(err, KAP_EINVAL, "\"names\" must be a list of at most %d names or mail addresses", MOST);
         add_name(&p->names, name, p->arena);
@@ -111,9 +111,9 @@ static void read_addresses(struct person *p, const struct contact *c, const json
     if (strcmp(c->handler->type->kind, "smtp") != 0)
         return;
     if (json_is_string(to))
-        add_name(&p->addresses, kap_on_call_text(to), p->arena);
+        add_name(&p->addresses, kap_on_call_get_text(to), p->arena);
     for (size_t i = 0; i < json_array_size(to); i++)
-        add_name(&p->addresses, kap_on_call_text(json_array_get(to, i)), p->arena);
+        add_name(&p->addresses, kap_on_call_get_text(json_array_get(to, i)), p->arena);
 }
 
 static enum kap_status fill_person(const struct kap_oncall *o, struct person *p, const json_t *json,
@@ -122,7 +122,7 @@ static enum kap_status fill_person(const struct kap_oncall *o, struct person *p,
     enum { MOST = 16 };
     static const char *const known[] = { "id", "person", "names", "contacts", NULL };
     const json_t *id = json_object_get(json, "person"), *list = json_object_get(json, "contacts");
-    KAP_TRY(kap_on_call_members(json, known, err));
+    KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), p->arena, &p->id, err) != KAP_OK)
         return kap_wrap(err, "\"id\"");
     if (json_array_size(list) == 0 || json_array_size(list) > MOST)
@@ -155,13 +155,13 @@ enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx
 {
     struct person *p = NULL;
     KAP_TRY(read_person(NULL, json, &p, err));
-    for (size_t i = 0; p && i < p->n; i++)
+    for (size_t i = 0; p && i < p->ncontacts; i++)
         fn(ctx, p->contacts[i].handler);
     free_person(p);
     return KAP_OK;
 }
 
-struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
+struct person *oncall_find_person(const struct kap_oncall *o, struct kap_str id)
 {
     struct person *p = kap_map_get(o->people, id);
     void *other;
@@ -173,7 +173,7 @@ struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
 
 /* --- the people of calendars; with the lock held --- */
 
-const struct kap_directory *oncall_directory(struct kap_oncall *o)
+const struct kap_directory *oncall_get_directory(struct kap_oncall *o)
 {
     void *v;
     if (o->directory)
@@ -190,24 +190,24 @@ const struct kap_directory *oncall_directory(struct kap_oncall *o)
     return o->directory;
 }
 
-const struct kap_roster *oncall_roster_of(const struct plan *p)
+const struct kap_roster *oncall_get_roster(const struct plan *p)
 {
     static const struct kap_roster empty;
     if (!p->calendar)
         return &empty;
     struct plan *own = kap_map_get(p->owner->schedules, p->schedule->id);
     if (!own->roster)
-        own->roster = kap_roster_new(p->calendar, oncall_directory(p->owner));
+        own->roster = kap_roster_new(p->calendar, oncall_get_directory(p->owner));
     return own->roster;
 }
 
-struct kap_duties oncall_calendar_of(const struct plan *p)
+struct kap_duties oncall_get_calendar_duties(const struct plan *p)
 {
-    const struct kap_roster *roster = oncall_roster_of(p);
+    const struct kap_roster *roster = oncall_get_roster(p);
     return (struct kap_duties){ roster->v, roster->n };
 }
 
-static void forget_names(struct kap_oncall *o)
+static void invalidate_directory(struct kap_oncall *o)
 {
     void *p;
     if (!o->directory)
@@ -226,16 +226,16 @@ static void free_plan(struct plan *p)
     kap_schedule_free(p->schedule);
     kap_calendar_free(p->calendar);
     kap_roster_free(p->roster);
-    kap_free(p->problem);
+    kap_free(p->calendar_error);
     json_decref(p->problems);
     kap_free(p);
 }
 
-static void remove_one(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
+static void remove_from_memory(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
 {
     if (kind == KAP_ONCALL_PERSON) {
         free_person(kap_map_del(o->people, id));
-        forget_names(o);
+        invalidate_directory(o);
     } else if (kind == KAP_ONCALL_SCHEDULE) {
         free_plan(kap_map_del(o->schedules, id));
         oncall_calendars_wake(o);
@@ -254,12 +254,12 @@ static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *p
         p->owner = o;
         kap_map_put(o->schedules, s->id, p);
     }
-    p->defined = ++o->changes;
+    p->definition_serial = ++o->schedule_serial;
     if (!p->schedule || !kap_str_eq(p->schedule->calendar, s->calendar)) {
-        p->addressed = p->defined;
+        p->address_serial = p->definition_serial;
         kap_calendar_free(KAP_STEAL(p->calendar));
         kap_roster_free(KAP_STEAL(p->roster));
-        kap_free(KAP_STEAL(p->problem));
+        kap_free(KAP_STEAL(p->calendar_error));
     }
     kap_schedule_free(p->schedule);
     p->schedule = s;
@@ -276,8 +276,8 @@ struct parsed {
     json_t *problems; /* of a stored definition: see migrate.h */
 };
 
-static enum kap_status parse(const struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
-                             struct parsed *ret, struct kap_error *err)
+static enum kap_status parse_definition(const struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
+                                        struct parsed *ret, struct kap_error *err)
 {
     *ret = (struct parsed){ 0 };
     switch (kind) {
@@ -287,12 +287,12 @@ static enum kap_status parse(const struct kap_oncall *o, enum kap_oncall_kind ki
     }
 }
 
-static struct kap_str id_of(const struct parsed *p)
+static struct kap_str get_parsed_id(const struct parsed *p)
 {
     return p->person ? p->person->id : p->schedule ? p->schedule->id : p->override->id;
 }
 
-static void drop_parsed(const struct parsed *p)
+static void parsed_done(const struct parsed *p)
 {
     free_person(p->person);
     kap_schedule_free(p->schedule);
@@ -300,19 +300,19 @@ static void drop_parsed(const struct parsed *p)
         kap_arena_free(p->override->arena);
 }
 
-static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
+static enum kap_status apply_parsed(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
 {
     struct kap_oncall *o = ctx;
     struct parsed *p = parsed;
     kap_lock(&o->lock);
     if (p->person) {
         p->person->problems = json_incref(p->problems);
-        remove_one(o, KAP_ONCALL_PERSON, p->person->id);
+        remove_from_memory(o, KAP_ONCALL_PERSON, p->person->id);
         kap_map_put(o->people, p->person->id, p->person);
     } else if (p->schedule) {
         put_schedule(o, p->schedule, p->problems);
     } else {
-        remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
+        remove_from_memory(o, KAP_ONCALL_OVERRIDE, p->override->id);
         kap_map_put(o->overrides, p->override->id, p->override);
     }
     o->revision++;
@@ -324,7 +324,7 @@ static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct
 
 /* --- stored --- */
 
-static bool split(struct kap_str key, enum kap_oncall_kind *kind, struct kap_str *id)
+static bool split_key(struct kap_str key, enum kap_oncall_kind *kind, struct kap_str *id)
 {
     for (int k = 0; k < KAP_ONCALL_KINDS; k++) {
         const size_t n = strlen(kind_names[k]);
@@ -337,7 +337,7 @@ static bool split(struct kap_str key, enum kap_oncall_kind *kind, struct kap_str
     return false;
 }
 
-static void key_of(enum kap_oncall_kind kind, struct kap_str id, struct kap_buf *ret)
+static void make_key(enum kap_oncall_kind kind, struct kap_str id, struct kap_buf *ret)
 {
     kap_buf_addf(ret, "%s/%.*s", kind_names[kind], KAP_STR_ARG(id));
 }
@@ -347,16 +347,16 @@ static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_st
 {
     enum kap_oncall_kind kind;
     struct kap_str id;
-    if (!split(key, &kind, &id))
+    if (!split_key(key, &kind, &id))
         return kap_fail(err, KAP_EINVAL, "this version does not know the kind of a definition");
     json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
-    kap_on_call_name_members(json);
+    kap_on_call_normalize_keys(json);
     json_t *problems = kap_on_call_migrate(json);
     for (size_t i = 0; i < json_array_size(problems); i++)
         kap_log(KAP_LOG_WARN, "oncall", "a stored definition must be corrected", kap_kv_n("id", key),
-                kap_kv_n("err", kap_on_call_text(json_array_get(problems, i))));
+                kap_kv_n("err", kap_on_call_get_text(json_array_get(problems, i))));
     struct parsed *p = KAP_NEW(struct parsed);
-    const enum kap_status st = parse(ctx, kind, json, p, err);
+    const enum kap_status st = parse_definition(ctx, kind, json, p, err);
     json_decref(json);
     if (st != KAP_OK) {
         json_decref(problems);
@@ -368,10 +368,10 @@ static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_st
     return KAP_OK;
 }
 
-static void discard(void *parsed)
+static void discard_parsed(void *parsed)
 {
     struct parsed *p = parsed;
-    drop_parsed(p);
+    parsed_done(p);
     json_decref(p->problems);
     kap_free(p);
 }
@@ -381,30 +381,30 @@ static void remove_stored(void *ctx, struct kap_str key)
     struct kap_oncall *o = ctx;
     enum kap_oncall_kind kind;
     struct kap_str id;
-    if (!split(key, &kind, &id))
+    if (!split_key(key, &kind, &id))
         return;
     kap_lock(&o->lock);
-    remove_one(o, kind, id);
+    remove_from_memory(o, kind, id);
     o->revision++;
     kap_unlock(&o->lock);
 }
 
 static const struct kap_definition_type definition_type = {
     .service = "oncall",
-    .unusable = "cannot use a definition",
+    .unusable_message = "cannot use a definition",
     .parse = parse_stored,
-    .apply = apply,
-    .discard = discard,
+    .apply = apply_parsed,
+    .discard = discard_parsed,
     .remove = remove_stored,
     .folders = oncall_folders,
 };
 
-static enum kap_status store(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id, const json_t *json,
-                             struct kap_error *err)
+static enum kap_status store_definition(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
+                                        const json_t *json, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
-    key_of(kind, id, &key);
+    make_key(kind, id, &key);
     return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
 }
 
@@ -426,9 +426,9 @@ static void drop_old_overrides(struct kap_oncall *o)
 }
 
 /* It looks at what was parsed, because the JSON has several spellings for the same handler. */
-static enum kap_status check_host(const struct parsed *p, struct kap_host_access access, struct kap_error *err)
+static enum kap_status check_host_access(const struct parsed *p, struct kap_host_access access, struct kap_error *err)
 {
-    for (size_t i = 0; p->person && i < p->person->n; i++)
+    for (size_t i = 0; p->person && i < p->person->ncontacts; i++)
         KAP_TRY(kap_host_check_handler(access, p->person->contacts[i].handler->type,
                                        p->person->contacts[i].handler->options, err));
     const bool reads_file = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
@@ -440,19 +440,19 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
 {
     struct parsed p;
     enum kap_status st = KAP_OK;
-    kap_on_call_name_members(json);
+    kap_on_call_normalize_keys(json);
     if (kind == KAP_ONCALL_OVERRIDE)
         KAP_TRY(oncall_override_complete(o, json, err));
-    KAP_TRY(parse(o, kind, json, &p, err));
+    KAP_TRY(parse_definition(o, kind, json, &p, err));
     if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
         st = kap_wrap(err, "schedule: \"calendar\"");
     if (st == KAP_OK)
-        st = check_host(&p, access, err);
+        st = check_host_access(&p, access, err);
     if (st == KAP_OK)
-        st = store(o, kind, id_of(&p), json, err);
+        st = store_definition(o, kind, get_parsed_id(&p), json, err);
     if (st == KAP_OK && ret_id)
-        kap_buf_add(ret_id, id_of(&p));
-    drop_parsed(&p);
+        kap_buf_add(ret_id, get_parsed_id(&p));
+    parsed_done(&p);
     return st;
 }
 
@@ -470,18 +470,18 @@ enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, 
 json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 }, text = { 0 };
-    key_of(kind, id, &key);
+    make_key(kind, id, &key);
     if (kap_definitions_get(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) != KAP_OK)
         return NULL;
     json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
-    kap_on_call_name_members(json);
+    kap_on_call_normalize_keys(json);
     return json;
 }
 
 static bool is_among(const struct kap_oncall *o, struct kap_people people, const struct person *person)
 {
     for (size_t i = 0; i < people.n; i++)
-        if (oncall_person(o, people.v[i]) == person)
+        if (oncall_find_person(o, people.v[i]) == person)
             return true;
     return false;
 }
@@ -489,7 +489,7 @@ static bool is_among(const struct kap_oncall *o, struct kap_people people, const
 /* Past entries of a calendar do not count, as they are rarely removed. */
 static bool names_person(const struct plan *p, const struct person *person, int64_t now_ns)
 {
-    const struct kap_duties calendar = oncall_calendar_of(p);
+    const struct kap_duties calendar = oncall_get_calendar_duties(p);
     bool names = false;
     for (size_t i = 0; i < p->schedule->nrotations; i++)
         names |= is_among(p->owner, p->schedule->rotations[i].people, person);
@@ -504,23 +504,24 @@ enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id
                                          struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
-    KAP_AUTO_BUF struct kap_buf users = { 0 };
+    KAP_AUTO_BUF struct kap_buf references = { 0 };
     struct kap_str name;
     void *p;
     kap_lock(&o->lock);
     const struct person *person = kap_map_get(o->people, id);
     for (size_t i = 0; person && with_schedules && kap_map_next(o->schedules, &i, &name, &p);)
         if (names_person(p, person, now_ns))
-            kap_buf_addf(&users, "%sschedule %.*s", users.n ? ", " : "", KAP_STR_ARG(name));
+            kap_buf_addf(&references, "%sschedule %.*s", references.n ? ", " : "", KAP_STR_ARG(name));
     for (size_t i = 0; person && kap_map_next(o->overrides, &i, &name, &p);) {
         const struct override *v = p;
         if (v->duty.to_ns > now_ns && kap_map_get(o->schedules, v->schedule) &&
-            oncall_person(o, v->duty.person) == person)
-            kap_buf_addf(&users, "%soverride %.*s", users.n ? ", " : "", KAP_STR_ARG(name));
+            oncall_find_person(o, v->duty.person) == person)
+            kap_buf_addf(&references, "%soverride %.*s", references.n ? ", " : "", KAP_STR_ARG(name));
     }
     kap_unlock(&o->lock);
-    return users.n ? kap_fail(err, KAP_ESTATE, "%.*s cannot be removed while named by %s", KAP_STR_ARG(id), users.p)
-                   : KAP_OK;
+    return references.n
+               ? kap_fail(err, KAP_ESTATE, "%.*s cannot be removed while named by %s", KAP_STR_ARG(id), references.p)
+               : KAP_OK;
 }
 
 json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind)
@@ -545,7 +546,7 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
     if (kind == KAP_ONCALL_PERSON)
         KAP_TRY(kap_oncall_check_removal(o, id, true, err));
-    key_of(kind, id, &key);
+    make_key(kind, id, &key);
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
 
@@ -568,7 +569,7 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
         return st;
     }
     *ret = o;
-    const struct kap_schedules schedules = oncall_schedules(o);
+    const struct kap_schedules schedules = oncall_make_callbacks(o);
     kap_topics_set_schedules(opts->topics, &schedules);
     return KAP_OK;
 }

@@ -49,10 +49,10 @@ void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, str
 enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                        struct kap_json *j, struct kap_error *err);
 /* The shifts as a calendar: see feed.h. */
-enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
-                                    struct kap_error *err);
+enum kap_status kap_oncall_write_feed(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
+                                      struct kap_error *err);
 /* Calls fn with the contacts of a person. False: there is no such person. */
-bool kap_oncall_contacts(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
-                         void *ctx);
+bool kap_oncall_each_contact(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
+                             void *ctx);
 
 #endif

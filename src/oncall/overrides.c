@@ -22,13 +22,13 @@ enum { TIME_DASH = 8, TIME_END = 13, VERSION = 14 }; /* positions in a UUID */
 
 static enum kap_status read_time(const json_t *json, const char *key, int64_t *ret, struct kap_error *err)
 {
-    if (kap_time_parse_rfc3339(kap_on_call_text(json_object_get(json, key)), ret, NULL) == KAP_OK)
+    if (kap_time_parse_rfc3339(kap_on_call_get_text(json_object_get(json, key)), ret, NULL) == KAP_OK)
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "\"%s\" must be a time like \"2027-01-04 18:00\" or \"2027-01-04T18:00:00+01:00\"",
                     key);
 }
 
-static int64_t time_of_id(struct kap_str id)
+static int64_t get_time_from_id(struct kap_str id)
 {
     int64_t ms = 0;
     if (id.n != KAP_UUID_LEN || id.p[TIME_DASH] != '-' || id.p[VERSION] != '7')
@@ -44,12 +44,12 @@ static int64_t time_of_id(struct kap_str id)
     return ms < LATEST_MS ? ms : 0;
 }
 
-static enum kap_status read_made(const json_t *json, struct override *v, struct kap_error *err)
+static enum kap_status read_creation_time(const json_t *json, struct override *v, struct kap_error *err)
 {
-    int64_t made_ns = time_of_id(v->id) * KAP_MS;
+    int64_t created_ns = get_time_from_id(v->id) * KAP_MS;
     if (json_object_get(json, "made"))
-        KAP_TRY(read_time(json, "made", &made_ns, err));
-    v->made_ms = made_ns / KAP_MS;
+        KAP_TRY(read_time(json, "made", &created_ns, err));
+    v->created_ms = created_ns / KAP_MS;
     return KAP_OK;
 }
 
@@ -59,7 +59,7 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
     struct kap_arena *arena = kap_arena_new_small();
     struct override *v = KAP_ARENA_NEW(arena, struct override);
     v->arena = arena;
-    enum kap_status st = kap_on_call_members(json, known, err);
+    enum kap_status st = kap_on_call_check_keys(json, known, err);
     if (st == KAP_OK)
         st = kap_on_call_read_id(json_object_get(json, "id"), arena, &v->id, err);
     if (st == KAP_OK)
@@ -73,8 +73,8 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
     if (st == KAP_OK && v->duty.to_ns <= v->duty.from_ns)
         st = kap_fail(err, KAP_EINVAL, "\"to\" must be later than \"from\"");
     if (st == KAP_OK)
-        st = read_made(json, v, err);
-    v->by = kap_arena_str(arena, kap_on_call_text(json_object_get(json, "by")));
+        st = read_creation_time(json, v, err);
+    v->by = kap_arena_str(arena, kap_on_call_get_text(json_object_get(json, "by")));
     if (st != KAP_OK) {
         kap_arena_free(arena);
         return kap_wrap(err, "override");
@@ -86,17 +86,17 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
 /* --- order --- */
 
 /* Overrides of earlier versions have no time. Most of them began when they were made. */
-static int by_age(const void *left, const void *right)
+static int compare_by_creation(const void *left, const void *right)
 {
     const struct override *a = left, *b = right;
-    if (a->made_ms != b->made_ms)
-        return a->made_ms < b->made_ms ? -1 : 1;
+    if (a->created_ms != b->created_ms)
+        return a->created_ms < b->created_ms ? -1 : 1;
     if (a->duty.from_ns != b->duty.from_ns)
         return a->duty.from_ns < b->duty.from_ns ? -1 : 1;
     return kap_str_cmp(a->id, b->id);
 }
 
-struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena)
+struct kap_duties oncall_list_overrides(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena)
 {
     struct override *own = NULL;
     size_t n = 0;
@@ -105,11 +105,11 @@ struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str
         const struct override *v = p;
         if (!kap_str_eq(v->schedule, schedule))
             continue;
-        own = KAP_ARENA_ROOM(arena, own, n);
+        own = KAP_ARENA_GROW(arena, own, n);
         own[n++] = *v;
     }
     if (own)
-        qsort(own, n, sizeof *own, by_age);
+        qsort(own, n, sizeof *own, compare_by_creation);
     struct kap_duty *duties = KAP_ARENA_ARRAY(arena, struct kap_duty, n + 1);
     for (size_t i = 0; i < n; i++)
         duties[i] = own[i].duty;
@@ -118,27 +118,28 @@ struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str
 
 /* --- new ones --- */
 
-static void set_id(json_t *json, int64_t made_ms)
+static void set_id(json_t *json, int64_t created_ms)
 {
     kap_uuid random;
     kap_uuid_new(random);
     json_object_set_new(
         json, "id",
-        json_sprintf("%08" PRIx64 "-%04" PRIx64 "-7%s", made_ms >> 16, made_ms & 0xffff, random + VERSION + 1));
+        json_sprintf("%08" PRIx64 "-%04" PRIx64 "-7%s", created_ms >> 16, created_ms & 0xffff, random + VERSION + 1));
 }
 
 /* "2027-01-04 18:00" and "2027-01-04" are times of the clocks in the schedule's zone. */
 static void complete_time(const struct kap_tz *tz, json_t *json, const char *key)
 {
     int64_t time_ns;
-    if (kap_parse_typed_time(kap_on_call_text(json_object_get(json, key)), tz, &time_ns))
+    if (kap_parse_typed_time(kap_on_call_get_text(json_object_get(json, key)), tz, &time_ns))
         kap_json_set_time(json, key, time_ns);
 }
 
 /* The new one is later than all that it overlaps, also if the clock of another member is ahead. */
-static void add_age(const struct kap_oncall *o, const struct override *v, bool has_own_id, int64_t now_ns, json_t *json)
+static void set_creation_time(const struct kap_oncall *o, const struct override *v, bool has_own_id, int64_t now_ns,
+                              json_t *json)
 {
-    int64_t made_ms = now_ns / KAP_MS;
+    int64_t created_ms = now_ns / KAP_MS;
     bool overlaps = false;
     void *p;
     for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);) {
@@ -146,18 +147,19 @@ static void add_age(const struct kap_oncall *o, const struct override *v, bool h
         if (kap_str_eq(other->schedule, v->schedule) && !kap_str_eq(other->id, v->id) &&
             other->duty.from_ns < v->duty.to_ns && v->duty.from_ns < other->duty.to_ns) {
             overlaps = true;
-            made_ms = KAP_MAX(made_ms, other->made_ms + 1);
+            created_ms = KAP_MAX(created_ms, other->created_ms + 1);
         }
     }
     if (!has_own_id)
-        set_id(json, made_ms);
+        set_id(json, created_ms);
     else if (overlaps)
-        kap_json_set_time(json, "made", made_ms * KAP_MS);
+        kap_json_set_time(json, "made", created_ms * KAP_MS);
 }
 
-static enum kap_status complete(const struct kap_oncall *o, json_t *json, int64_t now_ns, struct kap_error *err)
+static enum kap_status complete_override(const struct kap_oncall *o, json_t *json, int64_t now_ns,
+                                         struct kap_error *err)
 {
-    const struct plan *p = kap_map_get(o->schedules, kap_on_call_text(json_object_get(json, "schedule")));
+    const struct plan *p = kap_map_get(o->schedules, kap_on_call_get_text(json_object_get(json, "schedule")));
     const json_t *from = json_object_get(json, "from");
     const bool has_own_id = json_object_get(json, "id");
     struct override *v;
@@ -172,12 +174,12 @@ static enum kap_status complete(const struct kap_oncall *o, json_t *json, int64_
     enum kap_status st = KAP_OK;
     if (!p)
         st = kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(v->schedule));
-    else if (!oncall_person(o, v->duty.person))
+    else if (!oncall_find_person(o, v->duty.person))
         st = kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->duty.person));
     else if (v->duty.to_ns <= now_ns)
         st = kap_fail(err, KAP_EINVAL, "override: its end, %s, is in the past", kap_json_get_cstr(json, "to"));
     else
-        add_age(o, v, has_own_id, now_ns, json);
+        set_creation_time(o, v, has_own_id, now_ns, json);
     kap_arena_free(v->arena);
     return st;
 }
@@ -186,7 +188,7 @@ enum kap_status oncall_override_complete(struct kap_oncall *o, json_t *json, str
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
     kap_lock(&o->lock);
-    const enum kap_status st = complete(o, json, now_ns, err);
+    const enum kap_status st = complete_override(o, json, now_ns, err);
     kap_unlock(&o->lock);
     return st;
 }

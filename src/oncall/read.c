@@ -9,12 +9,12 @@
 
 #include <strings.h>
 
-struct kap_str kap_on_call_text(const json_t *v)
+struct kap_str kap_on_call_get_text(const json_t *v)
 {
     return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
-static void name_members(json_t *object)
+static void normalize_object_keys(json_t *object)
 {
     static const char *const keys[] = { "id",   "person",   "contacts",  "kind",   "options", "schedule",
                                         "zone", "calendar", "rotations", "people", "change",  "every",
@@ -24,20 +24,20 @@ static void name_members(json_t *object)
         kap_json_name_members(object, keys, KAP_COUNT(keys));
 }
 
-void kap_on_call_name_members(json_t *definition)
+void kap_on_call_normalize_keys(json_t *definition)
 {
     static const char *const lists[] = { "contacts", "rotations", "steps" };
-    name_members(definition);
+    normalize_object_keys(definition);
     for (size_t i = 0; i < KAP_COUNT(lists); i++) {
         const json_t *list = json_object_get(definition, lists[i]);
         for (size_t k = 0; k < json_array_size(list); k++) {
-            name_members(json_array_get(list, k));
-            name_members(json_object_get(json_array_get(list, k), "notify"));
+            normalize_object_keys(json_array_get(list, k));
+            normalize_object_keys(json_object_get(json_array_get(list, k), "notify"));
         }
     }
 }
 
-enum kap_status kap_on_call_members(const json_t *json, const char *const *known, struct kap_error *err)
+enum kap_status kap_on_call_check_keys(const json_t *json, const char *const *known, struct kap_error *err)
 {
     const char *key;
     json_t *value;
@@ -58,7 +58,7 @@ enum kap_status kap_on_call_read_text(const json_t *json, const char *key, struc
                                       struct kap_error *err)
 {
     const json_t *v = json_object_get(json, key);
-    const struct kap_str text = kap_on_call_text(v);
+    const struct kap_str text = kap_on_call_get_text(v);
     if (v && !json_is_null(v) && !json_is_string(v))
         return kap_fail(err, KAP_EINVAL, "\"%s\" must be one text", key);
     if (memchr(text.p, '\0', text.n))
@@ -70,7 +70,7 @@ enum kap_status kap_on_call_read_text(const json_t *json, const char *key, struc
 enum kap_status kap_on_call_read_id(const json_t *v, struct kap_arena *arena, struct kap_str *ret,
                                     struct kap_error *err)
 {
-    const struct kap_str id = kap_on_call_text(v);
+    const struct kap_str id = kap_on_call_get_text(v);
     if (!kap_id_valid(id))
         return kap_fail(err, KAP_EINVAL, "\"%.*s\" must be one or more of letters, digits, '-', '.' and '_'",
                         KAP_STR_ARG(id));
@@ -81,13 +81,13 @@ enum kap_status kap_on_call_read_id(const json_t *v, struct kap_arena *arena, st
 enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct kap_error *err)
 {
     *ret_ns = 0;
-    if (v && (kap_parse_typed_duration(kap_on_call_text(v), ret_ns, err) != KAP_OK || *ret_ns < 0))
+    if (v && (kap_parse_typed_duration(kap_on_call_get_text(v), ret_ns, err) != KAP_OK || *ret_ns < 0))
         return kap_fail(err, KAP_EINVAL, "\"after\" must be a duration like \"5m\"");
     return KAP_OK;
 }
 
 /* People may be called 007. */
-static bool is_text(const char *key)
+static bool is_string_key(const char *key)
 {
     static const char *const texts[] = { "id",    "person", "schedule", "people", "notify", "from",      "change",
                                          "hours", "after",  "zone",     "kind",   "names",  "user-agent" };
@@ -100,14 +100,14 @@ static bool is_text(const char *key)
 enum kap_status kap_on_call_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err)
 {
     static const char *const names[] = { "id", "person", "schedule" };
-    KAP_TRY(kap_yaml_read(text, is_text, ret, err));
-    kap_on_call_name_members(*ret);
+    KAP_TRY(kap_yaml_read(text, is_string_key, ret, err));
+    kap_on_call_normalize_keys(*ret);
     enum kap_status st = json_is_object(*ret)
                              ? KAP_OK
                              : kap_fail(err, KAP_EINVAL, "must hold an object, with lines like \"zone: UTC\"");
     for (size_t i = 0; i < KAP_COUNT(names) && st == KAP_OK; i++) {
         const json_t *id = json_object_get(*ret, names[i]);
-        if (id && !kap_str_eq(kap_on_call_text(id), name))
+        if (id && !kap_str_eq(kap_on_call_get_text(id), name))
             st = kap_fail(err, KAP_EINVAL, "\"%s\" must be the name of the file, \"%.*s\"", names[i],
                           KAP_STR_ARG(name));
         json_object_del(*ret, names[i]);

@@ -7,11 +7,11 @@
 
 #include <jansson.h>
 
-struct kap_str kap_on_call_text(const json_t *v); /* borrowed; "": it is no string */
+struct kap_str kap_on_call_get_text(const json_t *v); /* borrowed; "": it is no string */
 /* Keys are not case-sensitive: this gives those of a person, a schedule or an override their usual spelling. */
-void kap_on_call_name_members(json_t *definition);
+void kap_on_call_normalize_keys(json_t *definition);
 /* `json` must be an object without other members than the known ones; `known` ends with NULL. */
-enum kap_status kap_on_call_members(const json_t *json, const char *const *known, struct kap_error *err);
+enum kap_status kap_on_call_check_keys(const json_t *json, const char *const *known, struct kap_error *err);
 /* A member that is one text. If it is missing or null, the text is empty. */
 enum kap_status kap_on_call_read_text(const json_t *json, const char *key, struct kap_arena *arena, struct kap_str *ret,
                                       struct kap_error *err);

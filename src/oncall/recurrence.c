@@ -2,28 +2,28 @@
 
 #include "base/mem.h"
 
-enum { MOST = 366, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */, QUOTED = 40 };
+enum { MAX_NUMBER = 366, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */, MAX_QUOTED_BYTES = 40 };
 
-static void add(struct kap_recurrence_set *set, int64_t n)
+static void set_add(struct kap_recurrence_set *set, int64_t n)
 {
-    set->bits[(n + MOST) / 64] |= UINT64_C(1) << (n + MOST) % 64;
+    set->bits[(n + MAX_NUMBER) / 64] |= UINT64_C(1) << (n + MAX_NUMBER) % 64;
     set->has_any = true;
 }
 
-static bool has(const struct kap_recurrence_set *set, int64_t n)
+static bool set_has(const struct kap_recurrence_set *set, int64_t n)
 {
-    return n >= -MOST && n <= MOST && set->bits[(n + MOST) / 64] >> (n + MOST) % 64 & 1;
+    return n >= -MAX_NUMBER && n <= MAX_NUMBER && set->bits[(n + MAX_NUMBER) / 64] >> (n + MAX_NUMBER) % 64 & 1;
 }
 
-static bool allows(const struct kap_recurrence_set *set, int64_t n)
+static bool set_allows(const struct kap_recurrence_set *set, int64_t n)
 {
-    return !set->has_any || has(set, n);
+    return !set->has_any || set_has(set, n);
 }
 
 /* `index` counts from 0. A negative number of the set counts from the end. */
-static bool allows_place(const struct kap_recurrence_set *set, int64_t index, int64_t total)
+static bool set_allows_position(const struct kap_recurrence_set *set, int64_t index, int64_t total)
 {
-    return allows(set, index + 1) || has(set, index - total);
+    return set_allows(set, index + 1) || set_has(set, index - total);
 }
 
 static int64_t modulo(int64_t a, int64_t b)
@@ -63,7 +63,7 @@ static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct 
         int64_t n;
         if (!read_number(kap_str_item(&list), low, high, &n) || (n == 0 && low < 0))
             return false;
-        add(ret, n);
+        set_add(ret, n);
     } while (list.n);
     return true;
 }
@@ -80,7 +80,7 @@ static bool read_days(struct kap_str list, struct kap_recurrence *r)
             return false;
         if (n != 0 && r->frequency < KAP_MONTHLY)
             return false;
-        add(&r->by_day[day], n);
+        set_add(&r->by_day[day], n);
     } while (list.n);
     r->has_days = true;
     return true;
@@ -96,10 +96,10 @@ static bool read_part(struct kap_recurrence *r, struct kap_str key, struct kap_s
         [KAP_BY_MINUTE] = { "BYMINUTE", 0, 59 },
         [KAP_BY_HOUR] = { "BYHOUR", 0, 23 },
         [KAP_BY_MONTH_DAY] = { "BYMONTHDAY", -31, 31 },
-        [KAP_BY_YEAR_DAY] = { "BYYEARDAY", -MOST, MOST },
+        [KAP_BY_YEAR_DAY] = { "BYYEARDAY", -MAX_NUMBER, MAX_NUMBER },
         [KAP_BY_WEEK] = { "BYWEEKNO", -53, 53 },
         [KAP_BY_MONTH] = { "BYMONTH", 1, 12 },
-        [KAP_BY_POSITION] = { "BYSETPOS", -MOST, MOST },
+        [KAP_BY_POSITION] = { "BYSETPOS", -MAX_NUMBER, MAX_NUMBER },
     };
     for (size_t i = 0; i < KAP_BY_PARTS; i++)
         if (kap_str_is_nocase(key, lists[i].key))
@@ -138,7 +138,7 @@ static struct kap_str cut_part(struct kap_str *text, struct kap_str *ret_key, st
     return kap_str_trim(part);
 }
 
-static int frequency_of(struct kap_str text)
+static int read_frequency(struct kap_str text)
 {
     static const char *const names[] = { "SECONDLY", "MINUTELY", "HOURLY", "DAILY", "WEEKLY", "MONTHLY", "YEARLY" };
     for (struct kap_str key, value; text.n;) {
@@ -150,33 +150,33 @@ static int frequency_of(struct kap_str text)
 }
 
 /* What the rule leaves open is taken from the start. */
-static void complete(struct kap_recurrence *r, bool is_date)
+static void fill_defaults(struct kap_recurrence *r, bool is_date)
 {
     const int64_t day = kap_floor_div(r->start_s, KAP_DAY_S), second = r->start_s - day * KAP_DAY_S;
     const int64_t clock[] = { second % 60, second / 60 % 60, second / 3600 };
-    const struct kap_date date = kap_day_date(day);
+    const struct kap_date date = kap_day_to_date(day);
     for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++) {
         if (is_date)
             r->by[unit] = (struct kap_recurrence_set){ 0 };
         if ((int)r->frequency > unit && !r->by[unit].has_any)
-            add(&r->by[unit], clock[unit]);
+            set_add(&r->by[unit], clock[unit]);
     }
     if (r->has_days || r->by[KAP_BY_MONTH_DAY].has_any || r->by[KAP_BY_YEAR_DAY].has_any)
         return;
     if (r->frequency == KAP_WEEKLY || r->by[KAP_BY_WEEK].has_any) {
-        add(&r->by_day[weekday_of(day)], 0);
+        set_add(&r->by_day[weekday_of(day)], 0);
         r->has_days = true;
     } else if (r->frequency >= KAP_MONTHLY) {
-        add(&r->by[KAP_BY_MONTH_DAY], date.day);
+        set_add(&r->by[KAP_BY_MONTH_DAY], date.day);
         if (r->frequency == KAP_YEARLY && !r->by[KAP_BY_MONTH].has_any)
-            add(&r->by[KAP_BY_MONTH], date.month);
+            set_add(&r->by[KAP_BY_MONTH], date.month);
     }
 }
 
 enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time start, struct kap_recurrence *ret,
                                      struct kap_error *err)
 {
-    const int frequency = frequency_of(text);
+    const int frequency = read_frequency(text);
     if (frequency < 0)
         return kap_fail(err, KAP_EINVAL, "it has no valid FREQ");
     if (start.is_date && frequency < KAP_DAILY)
@@ -185,9 +185,10 @@ enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time s
     for (struct kap_str key, value; text.n;) {
         const struct kap_str part = cut_part(&text, &key, &value);
         if (part.n && !read_part(ret, key, value))
-            return kap_fail(err, KAP_EINVAL, "\"%.*s\" is not understood", KAP_STR_ARG(kap_utf8_cut(part, QUOTED)));
+            return kap_fail(err, KAP_EINVAL, "\"%.*s\" is not understood",
+                            KAP_STR_ARG(kap_utf8_cut(part, MAX_QUOTED_BYTES)));
     }
-    complete(ret, start.is_date);
+    fill_defaults(ret, start.is_date);
     return KAP_OK;
 }
 
@@ -195,7 +196,7 @@ enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time s
 
 static int64_t first_day(int year, int month)
 {
-    return kap_date_day((struct kap_date){ year, month, 1 });
+    return kap_date_to_day((struct kap_date){ year, month, 1 });
 }
 
 static int64_t week_begin(const struct kap_recurrence *r, int64_t day)
@@ -209,9 +210,9 @@ static bool allows_week(const struct kap_recurrence *r, int64_t day)
     if (!r->by[KAP_BY_WEEK].has_any)
         return true;
     const int64_t begin = week_begin(r, day);
-    const int year = kap_day_date(begin + 3).year;
+    const int year = kap_day_to_date(begin + 3).year;
     const int64_t first = week_begin(r, first_day(year, 1) + 3), next = week_begin(r, first_day(year + 1, 1) + 3);
-    return allows_place(&r->by[KAP_BY_WEEK], (begin - first) / WEEK, (next - first) / WEEK);
+    return set_allows_position(&r->by[KAP_BY_WEEK], (begin - first) / WEEK, (next - first) / WEEK);
 }
 
 static bool allows_day(const struct kap_recurrence *r, int64_t day)
@@ -219,16 +220,16 @@ static bool allows_day(const struct kap_recurrence *r, int64_t day)
     const struct kap_recurrence_set *ordinals = &r->by_day[weekday_of(day)];
     if (r->has_days && !ordinals->has_any)
         return false;
-    const struct kap_date date = kap_day_date(day);
+    const struct kap_date date = kap_day_to_date(day);
     const int64_t month = day - date.day + 1, next_month = first_day(date.year, date.month + 1);
     const int64_t year = first_day(date.year, 1), next_year = first_day(date.year + 1, 1);
-    if (!allows(&r->by[KAP_BY_MONTH], date.month) ||
-        !allows_place(&r->by[KAP_BY_MONTH_DAY], day - month, next_month - month) ||
-        !allows_place(&r->by[KAP_BY_YEAR_DAY], day - year, next_year - year) || !allows_week(r, day))
+    if (!set_allows(&r->by[KAP_BY_MONTH], date.month) ||
+        !set_allows_position(&r->by[KAP_BY_MONTH_DAY], day - month, next_month - month) ||
+        !set_allows_position(&r->by[KAP_BY_YEAR_DAY], day - year, next_year - year) || !allows_week(r, day))
         return false;
     const bool in_year = r->frequency == KAP_YEARLY && !r->by[KAP_BY_MONTH].has_any;
     const int64_t before = day - (in_year ? year : month), after = (in_year ? next_year : next_month) - 1 - day;
-    return allows(ordinals, 0) || has(ordinals, before / WEEK + 1) || has(ordinals, -(after / WEEK) - 1);
+    return set_allows(ordinals, 0) || set_has(ordinals, before / WEEK + 1) || set_has(ordinals, -(after / WEEK) - 1);
 }
 
 /* --- periods: the seconds, minutes, .., years of the frequency --- */
@@ -243,7 +244,7 @@ static int64_t period_at(const struct kap_recurrence *r, int64_t local_s)
         return kap_floor_div(local_s, unit_s[r->frequency]);
     if (r->frequency == KAP_WEEKLY)
         return kap_floor_div(day + THURSDAY - r->week_start, WEEK);
-    const struct kap_date date = kap_day_date(day);
+    const struct kap_date date = kap_day_to_date(day);
     return r->frequency == KAP_MONTHLY ? date.year * INT64_C(12) + date.month - 1 : date.year;
 }
 
@@ -258,32 +259,32 @@ static int64_t period_begin_s(const struct kap_recurrence *r, int64_t period)
 }
 
 /* The first period of the rule that does not end before this time. */
-static int64_t period_from(const struct kap_recurrence *r, int64_t local_s)
+static int64_t find_next_period(const struct kap_recurrence *r, int64_t local_s)
 {
     const int64_t first = period_at(r, r->start_s), period = KAP_MAX(period_at(r, local_s), first);
     return period + modulo(first - period, r->interval);
 }
 
 /* The candidates of a period are all combinations of its days, hours, minutes and seconds. */
-struct walk {
+struct expansion {
     const struct kap_recurrence *r;
     int64_t from_s, to_s, left, *steps;
     void (*fn)(void *ctx, int64_t local_s);
     void *ctx;
-    int64_t days[MOST], ndays;
+    int64_t days[MAX_NUMBER], ndays;
     int64_t clock[3][61], nclock[3]; /* by KAP_BY_SECOND, KAP_BY_MINUTE, KAP_BY_HOUR */
 };
 
-static void list_clock(struct walk *w)
+static void list_times_of_day(struct expansion *w)
 {
     for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++)
         for (int n = 0; n < 60; n++)
-            if (has(&w->r->by[unit], n))
+            if (set_has(&w->r->by[unit], n))
                 w->clock[unit][w->nclock[unit]++] = n;
 }
 
 /* Returns the earliest time after the period at which there can be a candidate. */
-static int64_t list_candidates(struct walk *w, int64_t period)
+static int64_t list_candidates(struct expansion *w, int64_t period)
 {
     const struct kap_recurrence *r = w->r;
     const int64_t begin_s = period_begin_s(r, period), end_s = period_begin_s(r, period + 1);
@@ -297,7 +298,7 @@ static int64_t list_candidates(struct walk *w, int64_t period)
         const int64_t n = modulo(begin_s, unit_s[unit + 1]) / unit_s[unit];
         w->clock[unit][0] = n;
         w->nclock[unit] = 1;
-        if (!allows(&r->by[unit], n)) {
+        if (!set_allows(&r->by[unit], n)) {
             w->ndays = 0;
             return (kap_floor_div(begin_s, unit_s[unit]) + 1) * unit_s[unit];
         }
@@ -305,7 +306,7 @@ static int64_t list_candidates(struct walk *w, int64_t period)
     return end_s;
 }
 
-static int64_t candidate_s(const struct walk *w, int64_t index)
+static int64_t candidate_s(const struct expansion *w, int64_t index)
 {
     int64_t second = 0;
     for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++) {
@@ -315,17 +316,17 @@ static int64_t candidate_s(const struct walk *w, int64_t index)
     return w->days[index] * KAP_DAY_S + second;
 }
 
-static void visit_candidates(struct walk *w)
+static void visit_candidates(struct expansion *w)
 {
     const struct kap_recurrence_set *positions = &w->r->by[KAP_BY_POSITION];
     const int64_t total = w->ndays * w->nclock[KAP_BY_HOUR] * w->nclock[KAP_BY_MINUTE] * w->nclock[KAP_BY_SECOND];
     for (int64_t i = 0; i < total && w->left > 0 && --*w->steps >= 0; i++) {
-        if (positions->has_any && i == MOST)
-            i = KAP_MAX(i, total - MOST);
+        if (positions->has_any && i == MAX_NUMBER)
+            i = KAP_MAX(i, total - MAX_NUMBER);
         const int64_t local_s = candidate_s(w, i);
         if (local_s > w->to_s)
             return;
-        if (local_s <= w->r->start_s || !allows_place(positions, i, total))
+        if (local_s <= w->r->start_s || !set_allows_position(positions, i, total))
             continue;
         w->left--;
         if (local_s >= w->from_s)
@@ -337,17 +338,17 @@ bool kap_recurrence_each(const struct kap_recurrence *r, int64_t from_s, int64_t
                          void (*fn)(void *ctx, int64_t local_s), void *ctx)
 {
     /* The start is the first of COUNT, whether or not the rule has it. */
-    struct walk w = { r, from_s, to_s, r->count ? r->count - 1 : INT64_MAX, .fn = fn, .ctx = ctx };
+    struct expansion w = { r, from_s, to_s, r->count ? r->count - 1 : INT64_MAX, .fn = fn, .ctx = ctx };
     w.steps = steps;
     if (to_s < from_s || to_s <= r->start_s)
         return *steps >= 0;
     const int64_t last = period_at(r, to_s);
-    list_clock(&w);
-    for (int64_t period = period_from(r, r->count ? r->start_s : KAP_MAX(from_s, r->start_s));
+    list_times_of_day(&w);
+    for (int64_t period = find_next_period(r, r->count ? r->start_s : KAP_MAX(from_s, r->start_s));
          period <= last && w.left > 0 && *steps >= 0;) {
         const int64_t next_s = list_candidates(&w, period);
         visit_candidates(&w);
-        period = period_from(r, next_s);
+        period = find_next_period(r, next_s);
     }
     return *steps >= 0;
 }

@@ -4,23 +4,23 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { OVERLAPPING = 256, QUOTED = 80 };
+enum { MAX_OPEN_DUTIES = 256, MAX_QUOTED_BYTES = 80 };
 
-struct making {
+struct roster_builder {
     struct kap_roster *roster;
-    struct kap_map *people;            /* their names in the roster: the same person has the same pointer */
-    struct kap_map *problems;          /* the index of each text */
-    struct kap_duty open[OVERLAPPING]; /* those that have begun and not ended, in the order of their beginnings */
+    struct kap_map *people;                /* their names in the roster: the same person has the same pointer */
+    struct kap_map *problems;              /* the index of each text */
+    struct kap_duty open[MAX_OPEN_DUTIES]; /* those that have begun and not ended, in the order of their beginnings */
     size_t nopen;
-    size_t last; /* the index of the first duty of the latest shift */
+    size_t last_shift; /* the index of the first duty of the latest shift */
 };
 
-static void add_problem(struct making *m, struct kap_str text, int64_t until_ns)
+static void add_problem(struct roster_builder *m, struct kap_str text, int64_t until_ns)
 {
     struct kap_roster *r = m->roster;
     size_t *number = kap_map_get(m->problems, text);
     if (!number) {
-        r->problems = KAP_ARENA_ROOM(r->arena, r->problems, r->nproblems);
+        r->problems = KAP_ARENA_GROW(r->arena, r->problems, r->nproblems);
         r->problems[r->nproblems] = (struct kap_roster_problem){ kap_arena_str(r->arena, text), until_ns };
         number = KAP_ARENA_NEW(r->arena, size_t);
         *number = r->nproblems++;
@@ -29,7 +29,7 @@ static void add_problem(struct making *m, struct kap_str text, int64_t until_ns)
     r->problems[*number].until_ns = KAP_MAX(r->problems[*number].until_ns, until_ns);
 }
 
-static void note_crowd(struct making *m, int64_t until_ns)
+static void report_too_many_people(struct roster_builder *m, int64_t until_ns)
 {
     _Static_assert(KAP_ON_CALL_PEOPLE == 16, "the message has the number");
     add_problem(m, KAP_STR("the calendar has more than 16 people on call at the same time; the others are left out"),
@@ -38,7 +38,7 @@ static void note_crowd(struct making *m, int64_t until_ns)
 
 /* --- people --- */
 
-static struct kap_str own_name(struct making *m, struct kap_str person)
+static struct kap_str intern_person(struct roster_builder *m, struct kap_str person)
 {
     struct kap_roster *r = m->roster;
     struct kap_str *own = kap_map_get(m->people, person);
@@ -47,34 +47,35 @@ static struct kap_str own_name(struct making *m, struct kap_str person)
     own = KAP_ARENA_NEW(r->arena, struct kap_str);
     *own = kap_arena_str(r->arena, person);
     kap_map_put(m->people, person, own);
-    r->people.v = KAP_ARENA_ROOM(r->arena, r->people.v, r->people.n);
+    r->people.v = KAP_ARENA_GROW(r->arena, r->people.v, r->people.n);
     r->people.v[r->people.n++] = *own;
     return *own;
 }
 
-static struct kap_people people_of(struct making *m, const struct kap_directory *directory,
-                                   const struct kap_calendar_label *label, int64_t until_ns, struct kap_arena *arena)
+static struct kap_people resolve_label(struct roster_builder *m, const struct kap_directory *directory,
+                                       const struct kap_calendar_label *label, int64_t until_ns,
+                                       struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_named named;
     kap_directory_find(directory, label, &named);
     const struct kap_people people = { KAP_ARENA_ARRAY(arena, struct kap_str, named.n + 1), named.n };
     for (size_t i = 0; i < named.n; i++)
-        people.v[i] = own_name(m, named.people[i]);
+        people.v[i] = intern_person(m, named.people[i]);
     if (named.is_absence)
         kap_buf_addf(&text, "calendar entry \"%.*s\" is an absence or is cancelled: it puts nobody on call",
-                     KAP_STR_ARG(kap_utf8_cut(label->title, QUOTED)));
+                     KAP_STR_ARG(kap_utf8_cut(label->title, MAX_QUOTED_BYTES)));
     else if (named.has_unknown)
         kap_buf_addf(&text, "there is no person \"%.*s\": this name in the calendar is left out",
-                     KAP_STR_ARG(kap_utf8_cut(named.unknown, QUOTED)));
+                     KAP_STR_ARG(kap_utf8_cut(named.unknown, MAX_QUOTED_BYTES)));
     if (text.n)
         add_problem(m, kap_buf_str(&text), until_ns);
     return people;
 }
 
 /* The people of each label. One whose entries were left out names nobody. */
-static struct kap_people *find_people(struct making *m, const struct kap_calendar *c,
-                                      const struct kap_directory *directory, struct kap_arena *arena)
+static struct kap_people *resolve_labels(struct roster_builder *m, const struct kap_calendar *c,
+                                         const struct kap_directory *directory, struct kap_arena *arena)
 {
     struct kap_people *people = KAP_ARENA_ARRAY(arena, struct kap_people, c->nlabels + 1);
     int64_t *until_ns = KAP_ARENA_ARRAY(arena, int64_t, c->nlabels + 1);
@@ -83,28 +84,28 @@ static struct kap_people *find_people(struct making *m, const struct kap_calenda
     for (size_t i = 0; i < c->n; i++) {
         const size_t label = c->v[i].label;
         if (!people[label].v)
-            people[label] = people_of(m, directory, &c->labels[label], until_ns[label], arena);
+            people[label] = resolve_label(m, directory, &c->labels[label], until_ns[label], arena);
     }
     return people;
 }
 
 /* --- shifts --- */
 
-static void open_duty(struct making *m, struct kap_duty duty)
+static void open_duty(struct roster_builder *m, struct kap_duty duty)
 {
     for (size_t i = 0; i < m->nopen; i++)
         if (m->open[i].person.p == duty.person.p && m->open[i].priority == duty.priority) {
             m->open[i].to_ns = KAP_MAX(m->open[i].to_ns, duty.to_ns);
             return;
         }
-    if (m->nopen < OVERLAPPING)
+    if (m->nopen < MAX_OPEN_DUTIES)
         m->open[m->nopen++] = duty;
     else
-        note_crowd(m, duty.to_ns);
+        report_too_many_people(m, duty.to_ns);
 }
 
 /* Returns when the first of the remaining ones ends. */
-static int64_t close_duties(struct making *m, int64_t time_ns)
+static int64_t close_duties(struct roster_builder *m, int64_t time_ns)
 {
     int64_t next_ns = INT64_MAX;
     size_t n = 0;
@@ -118,7 +119,7 @@ static int64_t close_duties(struct making *m, int64_t time_ns)
 }
 
 /* The open duties of the highest priority are a shift. It continues the one before it if that has the same people. */
-static void add_shift(struct making *m, int64_t from_ns, int64_t to_ns)
+static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
 {
     struct kap_roster *r = m->roster;
     const size_t first = r->n;
@@ -129,25 +130,26 @@ static void add_shift(struct making *m, int64_t from_ns, int64_t to_ns)
         if (m->open[i].priority != highest)
             continue;
         if (r->n - first == KAP_ON_CALL_PEOPLE) {
-            note_crowd(m, to_ns);
+            report_too_many_people(m, to_ns);
             break;
         }
         KAP_GROW(r->v, r->cap, r->n + 1);
         r->v[r->n++] = (struct kap_duty){ m->open[i].person, from_ns, to_ns, highest };
     }
     const size_t n = r->n - first;
-    bool continues = n == first - m->last;
+    bool continues = n == first - m->last_shift;
     for (size_t i = 0; i < n && continues; i++)
-        continues = r->v[m->last + i].to_ns == from_ns && r->v[m->last + i].person.p == r->v[first + i].person.p;
+        continues = r->v[m->last_shift + i].to_ns == from_ns &&
+                    r->v[m->last_shift + i].person.p == r->v[first + i].person.p;
     for (size_t i = 0; i < n && continues; i++)
-        r->v[m->last + i].to_ns = to_ns;
+        r->v[m->last_shift + i].to_ns = to_ns;
     if (continues)
         r->n = first;
     else
-        m->last = first;
+        m->last_shift = first;
 }
 
-static void add_shifts(struct making *m, const struct kap_calendar *c, const struct kap_people *people)
+static void add_shifts(struct roster_builder *m, const struct kap_calendar *c, const struct kap_people *people)
 {
     size_t next = 0;
     for (int64_t time_ns = c->n ? c->v[0].from_ns : INT64_MAX; time_ns < INT64_MAX;) {
@@ -166,9 +168,11 @@ static void add_shifts(struct making *m, const struct kap_calendar *c, const str
 struct kap_roster *kap_roster_new(const struct kap_calendar *calendar, const struct kap_directory *directory)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct making m = { .roster = KAP_NEW(struct kap_roster), .people = kap_map_new(), .problems = kap_map_new() };
+    struct roster_builder m = { .roster = KAP_NEW(struct kap_roster),
+                                .people = kap_map_new(),
+                                .problems = kap_map_new() };
     m.roster->arena = kap_arena_new_small();
-    add_shifts(&m, calendar, find_people(&m, calendar, directory, arena));
+    add_shifts(&m, calendar, resolve_labels(&m, calendar, directory, arena));
     kap_map_free(m.people);
     kap_map_free(m.problems);
     return m.roster;

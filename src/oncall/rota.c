@@ -7,13 +7,13 @@
 
 enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */ };
 
-static int64_t day_of(const struct kap_schedule *s, int64_t time_ns)
+static int64_t to_local_day(const struct kap_schedule *s, int64_t time_ns)
 {
     const int64_t local_s = time_ns / KAP_S + kap_tz_ahead_s(s->tz, time_ns);
     return local_s >= 0 ? local_s / DAY_S : -((-local_s + DAY_S - 1) / DAY_S);
 }
 
-static int64_t instant(const struct kap_schedule *s, int64_t day, int minute)
+static int64_t to_instant_ns(const struct kap_schedule *s, int64_t day, int minute)
 {
     return kap_tz_to_utc(s->tz, day * DAY_S + minute * 60, KAP_TZ_REACHED) * KAP_S;
 }
@@ -27,8 +27,8 @@ static bool has_day(const struct kap_window *w, int64_t day)
 static int64_t count_changes(const struct kap_schedule *s, const struct kap_window *change, int64_t first,
                              int64_t time_ns)
 {
-    int64_t last = day_of(s, time_ns);
-    while (last >= first && instant(s, last, change->from_minute) > time_ns)
+    int64_t last = to_local_day(s, time_ns);
+    while (last >= first && to_instant_ns(s, last, change->from_minute) > time_ns)
         last--;
     const int64_t weeks = (last - first + 1) / WEEK;
     int64_t n = weeks * __builtin_popcount(change->days);
@@ -39,13 +39,13 @@ static int64_t count_changes(const struct kap_schedule *s, const struct kap_wind
 
 /* The first person begins with the first change of the first day, or with that day if it has none. -1: the rotation does
  * not apply then. */
-static int64_t person_at(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns)
+static int64_t find_rotation_person(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns)
 {
     bool applies = r->nhours == 0, begins_with_change = false;
     int64_t changes = 0;
     for (size_t i = 0; i < r->nhours && !applies; i++)
-        applies = kap_window_holds(&r->hours[i], s->tz, time_ns);
-    if (!applies || time_ns < instant(s, r->from_day, 0))
+        applies = kap_window_contains(&r->hours[i], s->tz, time_ns);
+    if (!applies || time_ns < to_instant_ns(s, r->from_day, 0))
         return -1;
     for (size_t i = 0; i < r->nchanges; i++) {
         changes += count_changes(s, &r->changes[i], r->from_day, time_ns);
@@ -55,7 +55,7 @@ static int64_t person_at(const struct kap_schedule *s, const struct kap_rotation
     return changes < 0 ? -1 : changes / r->every % (int64_t)r->people.n;
 }
 
-static size_t of_duties(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
+static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
 {
     int highest = 0;
     size_t n = 0;
@@ -76,7 +76,7 @@ static size_t of_duties(struct kap_duties d, int64_t time_ns, bool last_only, st
 }
 
 /* The duties of a calendar's first shift that has not ended at that time. */
-static struct kap_duties shift_at(struct kap_duties calendar, int64_t time_ns)
+static struct kap_duties find_calendar_shift(struct kap_duties calendar, int64_t time_ns)
 {
     size_t low = 0, high = calendar.n;
     while (low < high) {
@@ -94,43 +94,43 @@ static struct kap_duties shift_at(struct kap_duties calendar, int64_t time_ns)
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
-    size_t n = of_duties(overrides, time_ns, true, ret);
+    size_t n = find_people_on_duty(overrides, time_ns, true, ret);
     if (n == 0)
-        n = of_duties(shift_at(calendar, time_ns), time_ns, false, ret);
+        n = find_people_on_duty(find_calendar_shift(calendar, time_ns), time_ns, false, ret);
     for (size_t i = s->nrotations; n == 0 && i-- > 0;) {
-        const int64_t person = person_at(s, &s->rotations[i], time_ns);
+        const int64_t person = find_rotation_person(s, &s->rotations[i], time_ns);
         if (person >= 0)
             ret[n++] = s->rotations[i].people.v[person];
     }
     return n;
 }
 
-static void earlier(int64_t *next_ns, int64_t at_ns, int64_t after_ns)
+static void keep_earliest(int64_t *next_ns, int64_t at_ns, int64_t after_ns)
 {
     if (at_ns > after_ns && at_ns < *next_ns)
         *next_ns = at_ns;
 }
 
-static void next_of_duties(struct kap_duties d, int64_t time_ns, int64_t *next_ns)
+static void find_next_duty_boundary(struct kap_duties d, int64_t time_ns, int64_t *next_ns)
 {
     for (size_t i = 0; i < d.n; i++) {
-        earlier(next_ns, d.v[i].from_ns, time_ns);
-        earlier(next_ns, d.v[i].to_ns, time_ns);
+        keep_earliest(next_ns, d.v[i].from_ns, time_ns);
+        keep_earliest(next_ns, d.v[i].to_ns, time_ns);
     }
 }
 
-static void next_of_rotation(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns,
-                             int64_t *next_ns)
+static void find_next_rotation_boundary(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns,
+                                        int64_t *next_ns)
 {
-    const int64_t today = KAP_MAX(day_of(s, time_ns), r->from_day);
-    earlier(next_ns, instant(s, r->from_day, 0), time_ns);
-    for (int64_t day = today; day <= today + WEEK && instant(s, day, 0) < *next_ns; day++) {
+    const int64_t today = KAP_MAX(to_local_day(s, time_ns), r->from_day);
+    keep_earliest(next_ns, to_instant_ns(s, r->from_day, 0), time_ns);
+    for (int64_t day = today; day <= today + WEEK && to_instant_ns(s, day, 0) < *next_ns; day++) {
         for (size_t i = 0; i < r->nchanges; i++)
             if (has_day(&r->changes[i], day))
-                earlier(next_ns, instant(s, day, r->changes[i].from_minute), time_ns);
+                keep_earliest(next_ns, to_instant_ns(s, day, r->changes[i].from_minute), time_ns);
         for (size_t i = 0; i < r->nhours; i++) {
-            earlier(next_ns, instant(s, day, r->hours[i].from_minute), time_ns);
-            earlier(next_ns, instant(s, day, r->hours[i].to_minute), time_ns);
+            keep_earliest(next_ns, to_instant_ns(s, day, r->hours[i].from_minute), time_ns);
+            keep_earliest(next_ns, to_instant_ns(s, day, r->hours[i].to_minute), time_ns);
         }
     }
 }
@@ -139,10 +139,10 @@ int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties
                                  int64_t time_ns)
 {
     int64_t next_ns = INT64_MAX;
-    next_of_duties(overrides, time_ns, &next_ns);
-    next_of_duties(shift_at(calendar, time_ns), time_ns, &next_ns);
+    find_next_duty_boundary(overrides, time_ns, &next_ns);
+    find_next_duty_boundary(find_calendar_shift(calendar, time_ns), time_ns, &next_ns);
     for (size_t i = 0; i < s->nrotations; i++)
-        next_of_rotation(s, &s->rotations[i], time_ns, &next_ns);
+        find_next_rotation_boundary(s, &s->rotations[i], time_ns, &next_ns);
     return next_ns;
 }
 

@@ -9,12 +9,12 @@
 
 /* --- rotations --- */
 
-static enum kap_status read_people(const json_t *v, struct kap_arena *arena, size_t most, struct kap_people *ret,
+static enum kap_status read_people(const json_t *v, struct kap_arena *arena, size_t max_people, struct kap_people *ret,
                                    struct kap_error *err)
 {
     const size_t n = json_is_string(v) ? 1 : json_array_size(v);
-    if (n == 0 || n > most)
-        return kap_fail(err, KAP_EINVAL, "must name 1 to %zu people", most);
+    if (n == 0 || n > max_people)
+        return kap_fail(err, KAP_EINVAL, "must name 1 to %zu people", max_people);
     *ret = (struct kap_people){ KAP_ARENA_ARRAY(arena, struct kap_str, n), n };
     for (size_t i = 0; i < n; i++)
         KAP_TRY(kap_on_call_read_id(json_is_string(v) ? v : json_array_get(v, i), arena, &ret->v[i], err));
@@ -24,7 +24,7 @@ static enum kap_status read_people(const json_t *v, struct kap_arena *arena, siz
 /* "2027-01-04" */
 static enum kap_status read_day(const json_t *v, int64_t *ret, struct kap_error *err)
 {
-    const struct kap_str text = kap_on_call_text(v);
+    const struct kap_str text = kap_on_call_get_text(v);
     char whole[32];
     int64_t time_ns;
     snprintf(whole, sizeof whole, "%.*sT00:00:00Z", (int)KAP_MIN(text.n, (size_t)11), text.n ? text.p : "");
@@ -37,7 +37,7 @@ static enum kap_status read_day(const json_t *v, int64_t *ret, struct kap_error 
 /* Changes at the same time of the day are joined, so that none counts twice. */
 static enum kap_status read_changes(const json_t *v, struct kap_rotation *ret, struct kap_error *err)
 {
-    struct kap_window given[KAP_WINDOWS_MOST];
+    struct kap_window given[KAP_WINDOWS_MAX];
     size_t n;
     KAP_TRY(kap_windows_read(v, KAP_TIMES_MOMENTS, given, &n, err));
     for (size_t i = 0; i < n; i++) {
@@ -61,7 +61,7 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
     const json_t *change = json_object_get(json, "change"), *hours = json_object_get(json, "hours"),
                  *every = json_object_get(json, "every"), *from = json_object_get(json, "from");
     *ret = (struct kap_rotation){ .every = 1, .from_day = FIRST_MONDAY };
-    KAP_TRY(kap_on_call_members(json, known, err));
+    KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (read_people(json_object_get(json, "people"), arena, KAP_ROTATION_PEOPLE, &ret->people, err) != KAP_OK)
         return kap_wrap(err, "\"people\"");
     if (change && read_changes(change, ret, err) != KAP_OK)
@@ -88,7 +88,7 @@ static enum kap_status read_other_schedule(const json_t *notify, struct kap_aren
 {
     static const char *const known[] = { "schedule", NULL };
     ret->who = KAP_STEP_SCHEDULE;
-    KAP_TRY(kap_on_call_members(notify, known, err));
+    KAP_TRY(kap_on_call_check_keys(notify, known, err));
     return kap_on_call_read_id(json_object_get(notify, "schedule"), arena, &ret->schedule, err);
 }
 
@@ -101,10 +101,10 @@ static enum kap_status read_step(const json_t *json, struct kap_arena *arena, st
     };
     const json_t *notify = json_object_get(json, "notify");
     *ret = (struct kap_step){ .who = KAP_STEP_PEOPLE };
-    KAP_TRY(kap_on_call_members(json, known, err));
+    KAP_TRY(kap_on_call_check_keys(json, known, err));
     KAP_TRY(kap_on_call_read_after(json_object_get(json, "after"), &ret->after_ns, err));
     for (size_t i = 0; i < KAP_COUNT(words); i++)
-        if (kap_str_is(kap_on_call_text(notify), words[i])) {
+        if (kap_str_is(kap_on_call_get_text(notify), words[i])) {
             ret->who = i;
             return KAP_OK;
         }
@@ -114,7 +114,7 @@ static enum kap_status read_step(const json_t *json, struct kap_arena *arena, st
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "\"notify\"");
 }
 
-static void usual_steps(struct kap_schedule *s)
+static void set_default_steps(struct kap_schedule *s)
 {
     static const struct kap_step usual[] = { { .who = KAP_STEP_ON_CALL },
                                              { .who = KAP_STEP_NEXT, .after_ns = 5 * KAP_MINUTE },
@@ -128,7 +128,7 @@ static enum kap_status read_steps(struct kap_schedule *s, const json_t *list, st
 {
     const size_t n = json_array_size(list);
     if (!list) {
-        usual_steps(s);
+        set_default_steps(s);
         return KAP_OK;
     }
     if (n == 0 || n > KAP_SCHEDULE_STEPS)
@@ -168,12 +168,12 @@ static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, stru
     return KAP_OK;
 }
 
-static enum kap_status fill(struct kap_schedule *s, const json_t *json, struct kap_error *err)
+static enum kap_status read_schedule_keys(struct kap_schedule *s, const json_t *json, struct kap_error *err)
 {
     static const char *const known[] = { "id",        "schedule", "zone",   "calendar", "user-agent",
                                          "rotations", "steps",    "repeat", NULL };
     const json_t *id = json_object_get(json, "schedule");
-    KAP_TRY(kap_on_call_members(json, known, err));
+    KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
         return kap_wrap(err, "\"id\"");
     KAP_TRY(kap_on_call_read_text(json, "zone", s->arena, &s->zone, err));
@@ -191,7 +191,7 @@ enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret,
     struct kap_arena *arena = kap_arena_new_small();
     struct kap_schedule *s = KAP_ARENA_NEW(arena, struct kap_schedule);
     s->arena = arena;
-    if (fill(s, json, err) != KAP_OK) {
+    if (read_schedule_keys(s, json, err) != KAP_OK) {
         kap_schedule_free(s);
         return kap_wrap(err, "schedule");
     }

@@ -24,11 +24,11 @@ struct kap_people {
 
 struct kap_rotation {
     struct kap_people people;
-    struct kap_window changes[KAP_WINDOWS_MOST]; /* days and from_minute: when the next person begins */
+    struct kap_window changes[KAP_WINDOWS_MAX]; /* days and from_minute: when the next person begins */
     size_t nchanges;
-    unsigned every;                            /* changes that a person stays on call */
-    int64_t from_day;                          /* of the first person; days since 1970-01-01 in the schedule's zone */
-    struct kap_window hours[KAP_WINDOWS_MOST]; /* in which the rotation applies; none: always */
+    unsigned every;                           /* changes that a person stays on call */
+    int64_t from_day;                         /* of the first person; days since 1970-01-01 in the schedule's zone */
+    struct kap_window hours[KAP_WINDOWS_MAX]; /* in which the rotation applies; none: always */
     size_t nhours;
 };
 

@@ -19,28 +19,28 @@ struct exception {
     struct key key;
     struct event *change; /* NULL: the repetition is deleted */
     int64_t local_s;      /* on the clocks of the main event */
-    bool is_used;
+    bool has_matched;
 };
 
-struct future {              /* RANGE=THISANDFUTURE */
+struct future_change {       /* RANGE=THISANDFUTURE */
     int64_t from_s, moves_s; /* local */
     struct event *change;
 };
 
 struct series {
-    struct reading *r;
+    struct calendar_reader *r;
     struct kap_arena *arena;
     struct event *main;
     struct kap_map *deleted, *changed; /* struct exception by key */
     struct kap_map *seen;              /* keys of the repetitions, and of the days that keep one */
-    struct future *futures;            /* in their order */
+    struct future_change *futures;     /* in their order */
     size_t nfutures;
     int64_t from_s, to_s; /* local: repetitions outside cannot reach into the range of the calendar */
-    int64_t steps;
+    int64_t steps_left;
     bool is_full, is_current; /* current: the main event does not end before the range */
 };
 
-static struct kap_str bytes_of(const struct key *key)
+static struct kap_str key_as_str(const struct key *key)
 {
     return kap_strn((const char *)key, sizeof *key);
 }
@@ -54,7 +54,7 @@ static struct key day_key(int64_t local_s)
  *
  * Exchange names a repetition of whole days by its midnight in a zone, and others by that instant in UTC. The zone of
  * the writer is not known then: if it is not the schedule's, the nearest midnight is taken. */
-static int64_t local_of(const struct series *s, struct moment m)
+static int64_t to_local_time(const struct series *s, struct moment m)
 {
     const struct moment start = s->main->start;
     if (start.is_date && !m.zone) {
@@ -66,7 +66,7 @@ static int64_t local_of(const struct series *s, struct moment m)
     return m.is_floating || m.zone == start.zone ? m.local_s : kap_tz_to_local(start.zone, moment_instant_s(m));
 }
 
-static struct key key_at(const struct series *s, int64_t local_s)
+static struct key make_key(const struct series *s, int64_t local_s)
 {
     return s->main->start.is_date ? day_key(local_s)
                                   : (struct key){ false, kap_tz_to_utc(s->main->start.zone, local_s, KAP_TZ_RFC5545) };
@@ -75,23 +75,23 @@ static struct key key_at(const struct series *s, int64_t local_s)
 static struct exception *new_exception(const struct series *s, struct moment m, struct event *change)
 {
     struct exception *x = KAP_ARENA_NEW(s->arena, struct exception);
-    x->local_s = local_of(s, m);
-    x->key = m.is_date ? day_key(x->local_s) : key_at(s, x->local_s);
+    x->local_s = to_local_time(s, m);
+    x->key = m.is_date ? day_key(x->local_s) : make_key(s, x->local_s);
     x->change = change;
     return x;
 }
 
-static struct exception *find(const struct kap_map *exceptions, struct key key, int64_t local_s)
+static struct exception *find_exception(const struct kap_map *exceptions, struct key key, int64_t local_s)
 {
     const struct key day = day_key(local_s);
-    struct exception *x = kap_map_get(exceptions, bytes_of(&key));
-    return x ? x : kap_map_get(exceptions, bytes_of(&day));
+    struct exception *x = kap_map_get(exceptions, key_as_str(&key));
+    return x ? x : kap_map_get(exceptions, key_as_str(&day));
 }
 
 /* --- entries --- */
 
 /* False: the calendar has no room for it. */
-static bool add_entry(struct reading *r, struct event *named_by, struct moment start, struct length length)
+static bool add_entry(struct calendar_reader *r, struct event *named_by, struct moment start, struct length length)
 {
     struct kap_calendar *c = r->calendar;
     const int64_t from_s = moment_instant_s(start), to_s = event_end_s(start, length);
@@ -101,24 +101,24 @@ static bool add_entry(struct reading *r, struct event *named_by, struct moment s
         return false;
     KAP_GROW(c->v, c->cap, c->n + 1);
     c->v[c->n++] = (struct kap_calendar_entry){ kap_instant_ns(from_s), kap_instant_ns(to_s),
-                                                event_label(r, named_by) };
+                                                event_get_label(r, named_by) };
     return true;
 }
 
-static void note_full(struct reading *r, struct event *e)
+static void omit_as_full(struct calendar_reader *r, struct event *e)
 {
     r->calendar->left_out++;
     e->problem.n = 0;
-    event_note(r, e, "it is left out, because a calendar may have at most %d repetitions", KAP_CALENDAR_ENTRIES);
+    event_set_problem(r, e, "it is left out, because a calendar may have at most %d repetitions", KAP_CALENDAR_ENTRIES);
 }
 
 /* A change without a title or an attendee only moves the repetition. The stand-in for a main event names nobody. */
-static struct event *naming(struct event *change, struct event *main)
+static struct event *choose_label_event(struct event *change, struct event *main)
 {
     return change->has_names || !main->source ? change : main;
 }
 
-static const struct future *future_at(const struct series *s, int64_t local_s)
+static const struct future_change *find_future_change(const struct series *s, int64_t local_s)
 {
     size_t low = 0, high = s->nfutures;
     while (low < high) {
@@ -134,21 +134,22 @@ static const struct future *future_at(const struct series *s, int64_t local_s)
 /* `own`: the length of an RDATE with a period, or NULL. */
 static void add_repetition(struct series *s, int64_t local_s, const struct length *own)
 {
-    const struct key key = key_at(s, local_s), day = day_key(local_s);
-    struct exception *deleted = find(s->deleted, key, local_s), *changed = find(s->changed, key, local_s);
+    const struct key key = make_key(s, local_s), day = day_key(local_s);
+    struct exception *deleted = find_exception(s->deleted, key, local_s),
+                     *changed = find_exception(s->changed, key, local_s);
     if (deleted)
-        deleted->is_used = true;
+        deleted->has_matched = true;
     if (changed)
-        changed->is_used = true;
-    if (deleted || changed || kap_map_put(s->seen, bytes_of(&key), s))
+        changed->has_matched = true;
+    if (deleted || changed || kap_map_put(s->seen, key_as_str(&key), s))
         return;
-    kap_map_put(s->seen, bytes_of(&day), s);
-    const struct future *f = future_at(s, local_s);
+    kap_map_put(s->seen, key_as_str(&day), s);
+    const struct future_change *f = find_future_change(s, local_s);
     struct event *e = f ? f->change : s->main;
     struct moment start = { .local_s = local_s + (f ? f->moves_s : 0), .zone = s->main->start.zone };
-    if (e->has_times && !add_entry(s->r, f ? naming(e, s->main) : e, start, own ? *own : e->length))
+    if (e->has_times && !add_entry(s->r, f ? choose_label_event(e, s->main) : e, start, own ? *own : e->length))
         s->is_full = true;
-    s->steps -= s->is_full ? SERIES_STEPS : 4; /* a repetition costs more than a day that is skipped */
+    s->steps_left -= s->is_full ? SERIES_STEPS : 4; /* a repetition costs more than a day that is skipped */
 }
 
 /* --- exceptions --- */
@@ -165,29 +166,29 @@ static void read_exdates(struct series *s)
     struct event *e = s->main;
     struct moment m;
     for (const struct kap_ical_property *p = e->source->properties; (p = kap_ical_find(p, "EXDATE")); p = p->next)
-        for (struct kap_str list = p->value; list.n && --s->r->steps >= 0;) {
-            if (!event_moment(s->r, e, p, kap_str_item(&list), &m))
+        for (struct kap_str list = p->value; list.n && --s->r->steps_left >= 0;) {
+            if (!event_parse_moment(s->r, e, p, kap_str_item(&list), &m))
                 continue;
             struct exception *x = new_exception(s, m, NULL);
-            kap_map_put(s->deleted, bytes_of(&x->key), x);
+            kap_map_put(s->deleted, key_as_str(&x->key), x);
         }
     if (kap_ical_find(e->source->properties, "EXRULE"))
-        event_note(s->r, e, "EXRULE is ignored: RFC 5545 no longer has it");
+        event_set_problem(s->r, e, "EXRULE is ignored: RFC 5545 no longer has it");
 }
 
 static void read_changes(struct series *s, struct event *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        struct exception *x = new_exception(s, changes[i].changed, &changes[i]);
-        const struct exception *other = kap_map_get(s->changed, bytes_of(&x->key));
+        struct exception *x = new_exception(s, changes[i].recurrence_id, &changes[i]);
+        const struct exception *other = kap_map_get(s->changed, key_as_str(&x->key));
         if (!other || is_newer(x->change, other->change))
-            kap_map_put(s->changed, bytes_of(&x->key), x);
+            kap_map_put(s->changed, key_as_str(&x->key), x);
     }
 }
 
-static int by_beginning(const void *left, const void *right)
+static int compare_by_start(const void *left, const void *right)
 {
-    const struct future *a = left, *b = right;
+    const struct future_change *a = left, *b = right;
     return (a->from_s > b->from_s) - (a->from_s < b->from_s);
 }
 
@@ -197,7 +198,7 @@ static void widen_range(struct series *s, int64_t moves_s, struct length length)
     s->to_s = KAP_MAX(s->to_s, s->r->to_s - moves_s + SLACK_S);
 }
 
-static void list_futures(struct series *s)
+static void list_future_changes(struct series *s)
 {
     const struct kap_tz *zone = s->main->start.zone;
     void *v;
@@ -208,13 +209,13 @@ static void list_futures(struct series *s)
             continue;
         const bool is_local = e->start.is_date || e->start.zone == zone;
         const int64_t start_s = is_local ? e->start.local_s : kap_tz_to_local(zone, moment_instant_s(e->start));
-        const struct future f = { x->local_s, e->has_times ? start_s - x->local_s : 0, e };
-        s->futures = KAP_ARENA_ROOM(s->arena, s->futures, s->nfutures);
+        const struct future_change f = { x->local_s, e->has_times ? start_s - x->local_s : 0, e };
+        s->futures = KAP_ARENA_GROW(s->arena, s->futures, s->nfutures);
         s->futures[s->nfutures++] = f;
         widen_range(s, f.moves_s, e->length);
     }
     if (s->futures)
-        qsort(s->futures, s->nfutures, sizeof *s->futures, by_beginning);
+        qsort(s->futures, s->nfutures, sizeof *s->futures, compare_by_start);
 }
 
 /* --- repetitions --- */
@@ -227,18 +228,19 @@ static void add_rdate(struct series *s, const struct kap_ical_property *p, struc
     const struct kap_str second = slash ? kap_strn(slash + 1, value.n - first.n - 1) : KAP_STR("");
     struct kap_ical_duration d = { 0 };
     struct moment start, end;
-    if (!event_moment(s->r, s->main, p, first, &start))
+    if (!event_parse_moment(s->r, s->main, p, first, &start))
         return;
     const bool has_end = slash && !kap_ical_duration(second, &d);
-    if (has_end && !event_moment(s->r, s->main, p, second, &end))
+    if (has_end && !event_parse_moment(s->r, s->main, p, second, &end))
         return;
-    const struct moment here = { .local_s = local_of(s, start), .zone = s->main->start.zone };
+    const struct moment here = { .local_s = to_local_time(s, start), .zone = s->main->start.zone };
     if (has_end && end.is_floating)
         end.zone = here.zone;
-    const struct length own = has_end ? event_length(here, end) : (struct length){ d.days * KAP_DAY_S, d.exact_s };
+    const struct length own = has_end ? event_compute_length(here, end)
+                                      : (struct length){ d.days * KAP_DAY_S, d.exact_s };
     s->is_current |= here.local_s >= s->from_s;
     if (slash && own.local_s + own.exact_s <= 0)
-        event_note(s->r, s->main, "a period of RDATE does not end after it begins");
+        event_set_problem(s->r, s->main, "a period of RDATE does not end after it begins");
     add_repetition(s, here.local_s, slash ? &own : NULL);
 }
 
@@ -247,7 +249,7 @@ static void add_by_rule(void *ctx, int64_t local_s)
     add_repetition(ctx, local_s, NULL);
 }
 
-static int64_t until_s(const struct series *s, struct kap_ical_time until)
+static int64_t convert_until(const struct series *s, struct kap_ical_time until)
 {
     const struct moment start = s->main->start;
     if (until.is_date)
@@ -258,23 +260,24 @@ static int64_t until_s(const struct series *s, struct kap_ical_time until)
         return kap_tz_to_local(start.zone, until.local_s);
     /* For whole days, programs write the last midnight of a zone in UTC, or the end of the last day. */
     const bool is_midnight = until.local_s % 60 == 0;
-    return is_midnight ? local_of(s, (struct moment){ .local_s = until.local_s }) : until.local_s - KAP_DAY_S / 2 + 1;
+    return is_midnight ? to_local_time(s, (struct moment){ .local_s = until.local_s })
+                       : until.local_s - KAP_DAY_S / 2 + 1;
 }
 
 /* Returns the local time after which the rule has no repetition. */
-static int64_t follow_rule(struct series *s, struct kap_str text)
+static int64_t expand_rule(struct series *s, struct kap_str text)
 {
     const struct kap_ical_time start = { .local_s = s->main->start.local_s, .is_date = s->main->start.is_date };
     struct kap_recurrence rule;
     struct kap_error err;
     if (kap_recurrence_parse(text, start, &rule, &err) != KAP_OK) {
-        event_note(s->r, s->main, "its RRULE is ignored: %s", err.msg);
+        event_set_problem(s->r, s->main, "its RRULE is ignored: %s", err.msg);
         s->is_current = true;
         return INT64_MAX;
     }
-    const int64_t last_s = rule.has_until ? until_s(s, rule.until) : INT64_MAX;
+    const int64_t last_s = rule.has_until ? convert_until(s, rule.until) : INT64_MAX;
     s->is_current |= last_s >= s->from_s;
-    (void)kap_recurrence_each(&rule, s->from_s, KAP_MIN(s->to_s, last_s), &s->steps, add_by_rule, s);
+    (void)kap_recurrence_each(&rule, s->from_s, KAP_MIN(s->to_s, last_s), &s->steps_left, add_by_rule, s);
     return last_s;
 }
 
@@ -285,10 +288,10 @@ static void add_repetitions(struct series *s)
     const struct kap_ical_property *properties = s->main->source->properties;
     bool has_start = !s->main->has_rule;
     for (const struct kap_ical_property *p = properties; (p = kap_ical_find(p, "RDATE")); p = p->next)
-        for (struct kap_str list = p->value; list.n && s->steps >= 0 && s->r->steps >= 0;)
+        for (struct kap_str list = p->value; list.n && s->steps_left >= 0 && s->r->steps_left >= 0;)
             add_rdate(s, p, kap_str_item(&list));
     for (const struct kap_ical_property *p = properties; (p = kap_ical_find(p, "RRULE")); p = p->next)
-        has_start |= p->value.n == 0 || follow_rule(s, p->value) >= s->main->start.local_s;
+        has_start |= p->value.n == 0 || expand_rule(s, p->value) >= s->main->start.local_s;
     if (has_start)
         add_repetition(s, s->main->start.local_s, NULL);
 }
@@ -297,30 +300,30 @@ static void add_repetitions(struct series *s)
 
 /* An exception that names no repetition is harmless, unless its day has another one: then that one was probably meant,
  * and its person stays on call. */
-static void note_if_unused(struct series *s, const struct exception *x)
+static void check_unmatched_exception(struct series *s, const struct exception *x)
 {
     const struct key day = day_key(x->local_s);
-    const struct kap_date date = kap_day_date(day.value);
-    if (!x->is_used && x->local_s >= s->from_s + SLACK_S && kap_map_get(s->seen, bytes_of(&day)))
-        event_note(s->r, s->main, "%s of %04d-%02d-%02d does not have the time of that day's repetition",
-                   x->change ? "the RECURRENCE-ID" : "the EXDATE", date.year, date.month, date.day);
+    const struct kap_date date = kap_day_to_date(day.value);
+    if (!x->has_matched && x->local_s >= s->from_s + SLACK_S && kap_map_get(s->seen, key_as_str(&day)))
+        event_set_problem(s->r, s->main, "%s of %04d-%02d-%02d does not have the time of that day's repetition",
+                          x->change ? "the RECURRENCE-ID" : "the EXDATE", date.year, date.month, date.day);
 }
 
 /* A change that repeats itself, is older than the main event and names none of its repetitions is a former version of
  * that event. */
 static bool is_outdated(const struct series *s, const struct exception *x)
 {
-    return !x->is_used && x->change->sequence < s->main->sequence && x->change->has_rule;
+    return !x->has_matched && x->change->sequence < s->main->sequence && x->change->has_rule;
 }
 
-static void add_change(struct reading *r, struct event *e, struct event *main)
+static void add_change(struct calendar_reader *r, struct event *e, struct event *main)
 {
-    if (e->has_times && !add_entry(r, naming(e, main), e->start, e->length))
-        note_full(r, e);
-    const bool has_ended = e->changed.local_s < r->from_s - SLACK_S && !e->changes_future &&
+    if (e->has_times && !add_entry(r, choose_label_event(e, main), e->start, e->length))
+        omit_as_full(r, e);
+    const bool has_ended = e->recurrence_id.local_s < r->from_s - SLACK_S && !e->changes_future &&
                            (!e->has_times || event_end_s(e->start, e->length) < r->from_s);
     if (!has_ended)
-        event_report(r, e);
+        event_report_problem(r, e);
 }
 
 static void add_changes(struct series *s)
@@ -328,38 +331,38 @@ static void add_changes(struct series *s)
     void *v;
     for (size_t i = 0; kap_map_next(s->changed, &i, NULL, &v);) {
         const struct exception *x = v;
-        if (find(s->deleted, x->key, x->local_s) || is_outdated(s, x))
+        if (find_exception(s->deleted, x->key, x->local_s) || is_outdated(s, x))
             continue;
-        note_if_unused(s, x);
+        check_unmatched_exception(s, x);
         add_change(s->r, x->change, s->main);
     }
     for (size_t i = 0; kap_map_next(s->deleted, &i, NULL, &v);)
-        note_if_unused(s, v);
+        check_unmatched_exception(s, v);
 }
 
-static void expand(struct series *s)
+static void expand_main_event(struct series *s)
 {
-    struct reading *r = s->r;
+    struct calendar_reader *r = s->r;
     const size_t before = r->calendar->n;
     widen_range(s, 0, s->main->length);
-    list_futures(s);
+    list_future_changes(s);
     s->is_current = s->main->start.local_s >= s->from_s;
     read_exdates(s);
     add_repetitions(s);
-    r->steps -= SERIES_STEPS - s->steps - (s->is_full ? SERIES_STEPS : 0);
+    r->steps_left -= SERIES_STEPS - s->steps_left - (s->is_full ? SERIES_STEPS : 0);
     if (s->is_full) {
-        note_full(r, s->main);
-    } else if (s->steps < 0) {
+        omit_as_full(r, s->main);
+    } else if (s->steps_left < 0) {
         r->calendar->left_out++;
         s->main->problem.n = 0;
-        event_note(r, s->main, "it is left out, because its rules take more than %d steps", SERIES_STEPS);
+        event_set_problem(r, s->main, "it is left out, because its rules take more than %d steps", SERIES_STEPS);
     }
-    if (s->steps < 0)
+    if (s->steps_left < 0)
         r->calendar->n = before;
 }
 
 /* Whether an event whose end cannot be read may be a shift of the range. It is assumed to last less than a year. */
-static bool may_be_current(const struct reading *r, const struct event *e)
+static bool may_be_current(const struct calendar_reader *r, const struct event *e)
 {
     struct kap_ical_time start;
     return !kap_ical_time(kap_ical_value(e->source, "DTSTART"), &start) ||
@@ -368,12 +371,12 @@ static bool may_be_current(const struct reading *r, const struct event *e)
 }
 
 /* Without a main event that can be read, the changes are entries of their own, as in an invitation to one repetition. */
-static void add_one_series(struct reading *r, struct event *main, struct event *changes, size_t nchanges)
+static void add_one_series(struct calendar_reader *r, struct event *main, struct event *changes, size_t nchanges)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct event none = { 0 }; /* stands in for the main event, so that the changes can be told apart */
     if (nchanges)
-        none.start = changes->changed;
+        none.start = changes->recurrence_id;
     const bool has_main = main && main->has_times;
     struct series s = { r,
                         arena,
@@ -383,20 +386,20 @@ static void add_one_series(struct reading *r, struct event *main, struct event *
                         kap_map_new(),
                         .from_s = r->from_s,
                         .to_s = r->to_s,
-                        .steps = SERIES_STEPS };
+                        .steps_left = SERIES_STEPS };
     read_changes(&s, changes, nchanges);
     if (has_main)
-        expand(&s);
+        expand_main_event(&s);
     add_changes(&s);
-    if (main && (has_main ? s.is_current || s.steps < 0 : may_be_current(r, main)))
-        event_report(r, main);
+    if (main && (has_main ? s.is_current || s.steps_left < 0 : may_be_current(r, main)))
+        event_report_problem(r, main);
     kap_map_free(s.deleted);
     kap_map_free(s.changed);
     kap_map_free(s.seen);
 }
 
 /* Main events come first: the highest SEQUENCE first, then by their start, and of the same start the latest first. */
-static int by_version(const void *left, const void *right)
+static int compare_by_version(const void *left, const void *right)
 {
     const struct event *a = left, *b = right;
     if (a->is_change != b->is_change)
@@ -412,20 +415,20 @@ static int by_version(const void *left, const void *right)
 
 /* Of several main events those with the highest SEQUENCE count. There may be more than one, because some programs give
  * different entries the same UID. */
-void series_add(struct reading *r, struct event *events, size_t n)
+void series_add(struct calendar_reader *r, struct event *events, size_t n)
 {
     size_t nmain = 0;
-    qsort(events, n, sizeof *events, by_version);
+    qsort(events, n, sizeof *events, compare_by_version);
     while (nmain < n && !events[nmain].is_change)
         nmain++;
     struct event *changes = nmain < n ? &events[nmain] : NULL;
     const struct event *latest = NULL; /* of those with the same start */
     if (nmain == 0)
         add_one_series(r, NULL, changes, n);
-    for (size_t i = 0; i < nmain && events[i].sequence == events[0].sequence && r->steps >= 0; i++) {
+    for (size_t i = 0; i < nmain && events[i].sequence == events[0].sequence && r->steps_left >= 0; i++) {
         if (!latest || latest->start.local_s != events[i].start.local_s)
             latest = &events[i];
-        r->steps -= (int64_t)(n - nmain);
+        r->steps_left -= (int64_t)(n - nmain);
         if (!events[i].is_cancelled && events[i].stamp_s == latest->stamp_s)
             add_one_series(r, &events[i], changes, n - nmain);
     }

@@ -8,10 +8,10 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
-#define CHECKED_NS (30 * 24 * KAP_HOUR)
-enum { PROBLEMS = 20 };
+#define GAP_CHECK_NS (30 * 24 * KAP_HOUR)
+enum { MAX_PROBLEMS = 20 };
 
-static void people_json(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
+static void write_people(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
 {
     kap_json_key(j, key);
     kap_json_array(j);
@@ -22,7 +22,7 @@ static void people_json(struct kap_json *j, const char *key, const struct kap_st
 
 /* ---- what is wrong ---- */
 
-struct problems {
+struct problem_writer {
     const struct kap_oncall *o;
     const struct plan *plan;
     struct kap_json *j;
@@ -30,42 +30,42 @@ struct problems {
     size_t n;
 };
 
-static void add_problem(struct problems *p, struct kap_str text)
+static void add_problem(struct problem_writer *p, struct kap_str text)
 {
-    if (p->n++ < PROBLEMS)
+    if (p->n++ < MAX_PROBLEMS)
         kap_json_str(p->j, text);
 }
 
 /* "2027-01-04 09:00", by the clocks of the schedule's zone. */
-static void add_local(struct kap_buf *b, const struct kap_schedule *s, int64_t time_ns)
+static void append_local_time(struct kap_buf *b, const struct kap_schedule *s, int64_t time_ns)
 {
     kap_time_format(b, time_ns + kap_tz_ahead_s(s->tz, time_ns) * KAP_S, KAP_STR("2006-01-02 15:04"));
 }
 
-static void if_gap(void *ctx, const struct kap_shift *shift)
+static void report_if_gap(void *ctx, const struct kap_shift *shift)
 {
-    struct problems *p = ctx;
+    struct problem_writer *p = ctx;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (shift->n)
         return;
     kap_buf_adds(&b, "nobody is on call from ");
-    add_local(&b, p->plan->schedule, shift->from_ns);
+    append_local_time(&b, p->plan->schedule, shift->from_ns);
     kap_buf_adds(&b, " to ");
-    add_local(&b, p->plan->schedule, shift->to_ns);
+    append_local_time(&b, p->plan->schedule, shift->to_ns);
     add_problem(p, kap_buf_str(&b));
 }
 
-static void if_unknown(void *ctx, struct kap_str person)
+static void report_if_unknown(void *ctx, struct kap_str person)
 {
-    struct problems *p = ctx;
+    struct problem_writer *p = ctx;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    if (oncall_person(p->o, person) || kap_map_put(p->seen, person, ctx))
+    if (oncall_find_person(p->o, person) || kap_map_put(p->seen, person, ctx))
         return;
     kap_buf_addf(&b, "there is no person \"%.*s\"", KAP_STR_ARG(person));
     add_problem(p, kap_buf_str(&b));
 }
 
-static void add_unknown_schedules(struct problems *p)
+static void add_unknown_schedules(struct problem_writer *p)
 {
     for (size_t i = 0; i < p->plan->schedule->nsteps; i++) {
         const struct kap_step *step = &p->plan->schedule->steps[i];
@@ -77,10 +77,10 @@ static void add_unknown_schedules(struct problems *p)
     }
 }
 
-static void add_calendar_problems(struct problems *p, int64_t now_ns)
+static void add_calendar_problems(struct problem_writer *p, int64_t now_ns)
 {
     const struct kap_calendar *calendar = p->plan->calendar;
-    const struct kap_roster *roster = oncall_roster_of(p->plan);
+    const struct kap_roster *roster = oncall_get_roster(p->plan);
     for (size_t i = 0; calendar && i < calendar->nproblems; i++)
         add_problem(p, calendar->problems[i]);
     for (size_t i = 0; i < roster->nproblems; i++)
@@ -88,28 +88,28 @@ static void add_calendar_problems(struct problems *p, int64_t now_ns)
             add_problem(p, roster->problems[i].text);
 }
 
-static void problems_json(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
-                          int64_t now_ns, struct kap_json *j)
+static void write_problems(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
+                           int64_t now_ns, struct kap_json *j)
 {
-    struct problems p = { o, plan, j, kap_map_new(), 0 };
+    struct problem_writer p = { o, plan, j, kap_map_new(), 0 };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_json_key(j, "problems");
     kap_json_array(j);
     for (size_t i = 0; i < json_array_size(plan->problems); i++)
-        add_problem(&p, kap_on_call_text(json_array_get(plan->problems, i)));
-    if (plan->problem) {
-        kap_buf_addf(&b, "the calendar cannot be read: %s", plan->problem);
+        add_problem(&p, kap_on_call_get_text(json_array_get(plan->problems, i)));
+    if (plan->calendar_error) {
+        kap_buf_addf(&b, "the calendar cannot be read: %s", plan->calendar_error);
         add_problem(&p, kap_buf_str(&b));
     }
     add_calendar_problems(&p, now_ns);
-    oncall_everybody(plan, if_unknown, &p);
+    oncall_each_person(plan, report_if_unknown, &p);
     for (size_t i = 0; i < overrides.n; i++)
         if (overrides.v[i].to_ns > now_ns)
-            if_unknown(&p, overrides.v[i].person);
+            report_if_unknown(&p, overrides.v[i].person);
     add_unknown_schedules(&p);
     /* The gaps are last: they may be many, and the problems above are often their cause. */
-    kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
-                            &p);
+    kap_schedule_each_shift(plan->schedule, oncall_get_calendar_duties(plan), overrides, now_ns, now_ns + GAP_CHECK_NS,
+                            report_if_gap, &p);
     kap_json_array_end(j);
     kap_map_free(p.seen);
 }
@@ -119,15 +119,15 @@ void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, str
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
-    const bool is_read = p && (p->schedule->calendar.n == 0 || p->calendar || p->problem);
+    const bool is_read = p && (p->schedule->calendar.n == 0 || p->calendar || p->calendar_error);
     if (is_read)
-        problems_json(o, p, oncall_overrides_of(o, schedule, arena), kap_clock_wall(o->opts.clock), j);
+        write_problems(o, p, oncall_list_overrides(o, schedule, arena), kap_clock_wall(o->opts.clock), j);
     kap_unlock(&o->lock);
 }
 
 /* ---- lists ---- */
 
-static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
+static void write_overrides(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
 {
     void *p;
     kap_json_key(j, "overrides");
@@ -147,7 +147,7 @@ static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, 
     kap_json_array_end(j);
 }
 
-static void steps_json(const struct plan *p, int64_t now_ns, struct kap_json *j)
+static void write_steps(const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     static const char *const names[] = { [KAP_STEP_ON_CALL] = "on-call",
                                          [KAP_STEP_NEXT] = "next",
@@ -163,9 +163,9 @@ static void steps_json(const struct plan *p, int64_t now_ns, struct kap_json *j)
         kap_json_object(j);
         kap_json_member_cstr(j, "notify", names[step->who]);
         if (step->who == KAP_STEP_SCHEDULE)
-            people_json(j, "names", &step->schedule, 1);
+            write_people(j, "names", &step->schedule, 1);
         else
-            people_json(j, "names", step->people.v, step->people.n);
+            write_people(j, "names", step->people.v, step->people.n);
         kap_json_key(j, "people");
         kap_json_array(j);
         for (size_t k = 0; k < resolved->v[i].n; k++)
@@ -178,40 +178,40 @@ static void steps_json(const struct plan *p, int64_t now_ns, struct kap_json *j)
     kap_steps_free(resolved);
 }
 
-static void schedule_json(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
+static void write_schedule(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    const struct kap_duties overrides = oncall_overrides_of(o, p->schedule->id, arena);
+    const struct kap_duties overrides = oncall_list_overrides(o, p->schedule->id, arena);
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     int64_t from_ns = 0;
     kap_json_object(j);
     kap_json_member_str(j, "id", p->schedule->id);
     kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
-    size_t n = kap_schedule_at(p->schedule, oncall_calendar_of(p), overrides, now_ns, people);
-    people_json(j, "on-call", people, n);
-    n = oncall_next(p, overrides, now_ns, &from_ns, people);
-    people_json(j, "next", people, n);
+    size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), overrides, now_ns, people);
+    write_people(j, "on-call", people, n);
+    n = oncall_find_next_on_call(p, overrides, now_ns, &from_ns, people);
+    write_people(j, "next", people, n);
     if (n)
         kap_json_member_time(j, "until", from_ns);
-    steps_json(p, now_ns, j);
-    overrides_json(o, p->schedule->id, now_ns, j);
-    problems_json(o, p, overrides, now_ns, j);
+    write_steps(p, now_ns, j);
+    write_overrides(o, p->schedule->id, now_ns, j);
+    write_problems(o, p, overrides, now_ns, j);
     kap_json_object_end(j);
 }
 
-static void person_json(const struct person *p, struct kap_json *j)
+static void write_person(const struct person *p, struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_member_str(j, "id", p->id);
     kap_json_key(j, "contacts");
     kap_json_array(j);
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->ncontacts; i++)
         kap_json_str(j, p->contacts[i].id);
     kap_json_array_end(j);
     kap_json_key(j, "problems");
     kap_json_array(j);
     for (size_t i = 0; i < json_array_size(p->problems); i++)
-        kap_json_str(j, kap_on_call_text(json_array_get(p->problems, i)));
+        kap_json_str(j, kap_on_call_get_text(json_array_get(p->problems, i)));
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
@@ -222,26 +222,26 @@ struct handlers {
     size_t n;
 };
 
-static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+static void collect_oncall_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     struct handlers *all = ctx;
     if (strcmp(kind, "oncall") != 0)
         return;
-    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v = KAP_ARENA_GROW(all->arena, all->v, all->n);
     all->v[all->n][0] = kap_arena_str(all->arena, topic);
     all->v[all->n++][1] = kap_arena_str(all->arena, id);
 }
 
 /* Handlers that name no schedule. Without the lock, which stands below that of the topics. */
-static void handlers_json(struct kap_oncall *o, struct kap_json *j)
+static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct handlers all = { .arena = arena };
-    kap_topics_each_handler(o->opts.topics, note_handler, &all);
+    kap_topics_each_handler(o->opts.topics, collect_oncall_handler, &all);
     kap_json_key(j, "problems");
     kap_json_array(j);
     for (size_t i = 0; i < all.n; i++) {
-        struct kap_handler *h = kap_topics_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
+        struct kap_handler *h = kap_topics_find_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
         const struct kap_str *schedule = h && h->type->escalates ? h->options : NULL;
         kap_lock(&o->lock);
         const bool is_missing = schedule && !kap_map_get(o->schedules, *schedule);
@@ -263,27 +263,27 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     kap_json_key(j, "people");
     kap_json_array(j);
     for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);)
-        person_json(v, j);
+        write_person(v, j);
     kap_json_array_end(j);
     kap_json_key(j, "schedules");
     kap_json_array(j);
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
-        schedule_json(o, v, now_ns, j);
+        write_schedule(o, v, now_ns, j);
     kap_json_array_end(j);
     kap_unlock(&o->lock);
-    handlers_json(o, j);
+    write_handler_problems(o, j);
     kap_json_object_end(j);
 }
 
 /* ---- shifts ---- */
 
-static void shift_json(void *ctx, const struct kap_shift *s)
+static void write_shift(void *ctx, const struct kap_shift *s)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
     kap_json_member_time(j, "from", s->from_ns);
     kap_json_member_time(j, "to", s->to_ns);
-    people_json(j, "people", s->people, s->n);
+    write_people(j, "people", s->people, s->n);
     kap_json_object_end(j);
 }
 
@@ -292,14 +292,14 @@ static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule,
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct kap_calendar *beyond;
-    KAP_TRY(oncall_calendar_between(o, schedule, from_ns, to_ns, &beyond, err));
+    KAP_TRY(oncall_read_calendar_range(o, schedule, from_ns, to_ns, &beyond, err));
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
-    struct kap_roster *roster = p && beyond ? kap_roster_new(beyond, oncall_directory(o)) : NULL;
+    struct kap_roster *roster = p && beyond ? kap_roster_new(beyond, oncall_get_directory(o)) : NULL;
     if (p)
         kap_schedule_each_shift(p->schedule,
-                                roster ? (struct kap_duties){ roster->v, roster->n } : oncall_calendar_of(p),
-                                oncall_overrides_of(o, schedule, arena), from_ns, to_ns, fn, ctx);
+                                roster ? (struct kap_duties){ roster->v, roster->n } : oncall_get_calendar_duties(p),
+                                oncall_list_overrides(o, schedule, arena), from_ns, to_ns, fn, ctx);
     kap_unlock(&o->lock);
     kap_roster_free(roster);
     kap_calendar_free(beyond);
@@ -311,13 +311,13 @@ enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str sche
 {
     kap_json_key(j, "shifts");
     kap_json_array(j);
-    const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, shift_json, j, err);
+    const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, write_shift, j, err);
     kap_json_array_end(j);
     return st;
 }
 
-enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
-                                    struct kap_error *err)
+enum kap_status kap_oncall_write_feed(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
+                                      struct kap_error *err)
 {
     if (!kap_id_valid(schedule))
         return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));

@@ -4,11 +4,11 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define NEXT_NS (400 * 24 * KAP_HOUR) /* how far ahead the next person is looked for */
+#define SEARCH_AHEAD_NS (400 * 24 * KAP_HOUR) /* how far ahead the next person is looked for */
 
 /* ---- people; with the lock held ---- */
 
-static bool is_same(const struct kap_str *a, size_t na, const struct kap_str *b, size_t nb)
+static bool are_same_people(const struct kap_str *a, size_t na, const struct kap_str *b, size_t nb)
 {
     bool same = na == nb;
     for (size_t i = 0; same && i < na; i++)
@@ -17,110 +17,112 @@ static bool is_same(const struct kap_str *a, size_t na, const struct kap_str *b,
 }
 
 /* The first people on call after that time who are neither the present ones nor those of `but`. */
-static size_t next_but(const struct plan *p, struct kap_duties overrides, int64_t time_ns, struct kap_people but,
-                       int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+static size_t find_next_except(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
+                               struct kap_people excluded, int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
-    const struct kap_duties calendar = oncall_calendar_of(p);
+    const struct kap_duties calendar = oncall_get_calendar_duties(p);
     struct kap_str now[KAP_ON_CALL_PEOPLE];
     const size_t n = kap_schedule_at(p->schedule, calendar, overrides, time_ns, now);
-    for (int64_t at_ns = time_ns; at_ns < time_ns + NEXT_NS;) {
+    for (int64_t at_ns = time_ns; at_ns < time_ns + SEARCH_AHEAD_NS;) {
         at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns);
-        const size_t next = at_ns < time_ns + NEXT_NS ? kap_schedule_at(p->schedule, calendar, overrides, at_ns, ret)
-                                                      : 0;
+        const size_t next = at_ns < time_ns + SEARCH_AHEAD_NS
+                                ? kap_schedule_at(p->schedule, calendar, overrides, at_ns, ret)
+                                : 0;
         *ret_from_ns = at_ns;
-        if (next && !is_same(now, n, ret, next) && !is_same(but.v, but.n, ret, next))
+        if (next && !are_same_people(now, n, ret, next) && !are_same_people(excluded.v, excluded.n, ret, next))
             return next;
     }
     return 0;
 }
 
-size_t oncall_next(const struct plan *p, struct kap_duties overrides, int64_t time_ns, int64_t *ret_from_ns,
-                   struct kap_str ret[KAP_ON_CALL_PEOPLE])
+size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
+                                int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
-    return next_but(p, overrides, time_ns, (struct kap_people){ 0 }, ret_from_ns, ret);
+    return find_next_except(p, overrides, time_ns, (struct kap_people){ 0 }, ret_from_ns, ret);
 }
 
 /* A person whom an override replaces is away, although the shift after the override is that person's. */
-static size_t next_available(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
-                             struct kap_str ret[KAP_ON_CALL_PEOPLE])
+static size_t find_next_available(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
+                                  struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     struct kap_str replaced[KAP_ON_CALL_PEOPLE];
-    const size_t n = kap_schedule_at(p->schedule, oncall_calendar_of(p), (struct kap_duties){ 0 }, time_ns, replaced);
+    const size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), (struct kap_duties){ 0 }, time_ns,
+                                     replaced);
     int64_t from_ns;
-    return next_but(p, overrides, time_ns, (struct kap_people){ replaced, n }, &from_ns, ret);
+    return find_next_except(p, overrides, time_ns, (struct kap_people){ replaced, n }, &from_ns, ret);
 }
 
-static void each_of(struct kap_people people, void (*fn)(void *ctx, struct kap_str person), void *ctx)
+static void each_person_in(struct kap_people people, void (*fn)(void *ctx, struct kap_str person), void *ctx)
 {
     for (size_t i = 0; i < people.n; i++)
         fn(ctx, people.v[i]);
 }
 
-void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx)
+void oncall_each_person(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx)
 {
     for (size_t i = 0; i < p->schedule->nrotations; i++)
-        each_of(p->schedule->rotations[i].people, fn, ctx);
-    each_of(oncall_roster_of(p)->people, fn, ctx);
+        each_person_in(p->schedule->rotations[i].people, fn, ctx);
+    each_person_in(oncall_get_roster(p)->people, fn, ctx);
     for (size_t i = 0; i < p->schedule->nsteps; i++)
-        each_of(p->schedule->steps[i].people, fn, ctx);
+        each_person_in(p->schedule->steps[i].people, fn, ctx);
 }
 
 /* ---- steps ---- */
 
-struct adding {
+struct step_builder {
     const struct kap_oncall *o;
     struct kap_steps *steps;
-    struct kap_step_people *to;
+    struct kap_step_people *step;
 };
 
 static void add_person(void *ctx, struct kap_str name)
 {
-    const struct adding *a = ctx;
-    const struct person *p = oncall_person(a->o, name);
+    const struct step_builder *a = ctx;
+    const struct person *p = oncall_find_person(a->o, name);
     struct kap_arena *arena = a->steps->arena;
-    for (size_t i = 0; p && i < a->to->n; i++)
-        if (kap_str_eq(a->to->v[i].id, p->id))
+    for (size_t i = 0; p && i < a->step->n; i++)
+        if (kap_str_eq(a->step->v[i].id, p->id))
             return;
     if (!p)
         return;
-    struct kap_step_contact *contacts = KAP_ARENA_ARRAY(arena, struct kap_step_contact, p->n);
-    for (size_t i = 0; i < p->n; i++)
+    struct kap_step_contact *contacts = KAP_ARENA_ARRAY(arena, struct kap_step_contact, p->ncontacts);
+    for (size_t i = 0; i < p->ncontacts; i++)
         contacts[i] = (struct kap_step_contact){ kap_handler_ref(p->contacts[i].handler), p->contacts[i].after_ns };
-    a->to->v = KAP_ARENA_ROOM(arena, a->to->v, a->to->n);
-    a->to->v[a->to->n++] = (struct kap_step_person){ kap_arena_str(arena, p->id), contacts, p->n };
+    a->step->v = KAP_ARENA_GROW(arena, a->step->v, a->step->n);
+    a->step->v[a->step->n++] = (struct kap_step_person){ kap_arena_str(arena, p->id), contacts, p->ncontacts };
 }
 
 /* For the steps that depend on who is on call in the plan. */
-static void add_by_shift(struct adding *a, const struct plan *p, bool is_next, int64_t now_ns)
+static void add_shift_people(struct step_builder *a, const struct plan *p, bool is_next, int64_t now_ns)
 {
-    const struct kap_duties calendar = oncall_calendar_of(p);
-    const struct kap_duties overrides = oncall_overrides_of(a->o, p->schedule->id, a->steps->arena);
+    const struct kap_duties calendar = oncall_get_calendar_duties(p);
+    const struct kap_duties overrides = oncall_list_overrides(a->o, p->schedule->id, a->steps->arena);
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n = kap_schedule_at(p->schedule, calendar, overrides, now_ns, people);
     if (is_next)
-        n = next_available(p, overrides, now_ns, people);
+        n = find_next_available(p, overrides, now_ns, people);
     a->steps->until_ns = KAP_MIN(a->steps->until_ns,
                                  kap_schedule_next_change(p->schedule, calendar, overrides, now_ns));
-    a->to->are = is_next ? KAP_PEOPLE_NEXT : KAP_PEOPLE_ON_CALL;
-    each_of((struct kap_people){ people, n }, add_person, a);
+    a->step->selection = is_next ? KAP_PEOPLE_NEXT : KAP_PEOPLE_ON_CALL;
+    each_person_in((struct kap_people){ people, n }, add_person, a);
 }
 
-static void add_step(struct adding *a, const struct plan *p, const struct kap_step *step, int64_t now_ns)
+static void add_step(struct step_builder *a, const struct plan *p, const struct kap_step *step, int64_t now_ns)
 {
     if (step->who == KAP_STEP_SCHEDULE)
         p = kap_map_get(a->o->schedules, step->schedule);
-    a->to->after_ns = step->after_ns;
+    a->step->after_ns = step->after_ns;
     if (step->who == KAP_STEP_PEOPLE)
-        each_of(step->people, add_person, a);
+        each_person_in(step->people, add_person, a);
     else if (step->who == KAP_STEP_EVERYBODY)
-        oncall_everybody(p, add_person, a);
+        oncall_each_person(p, add_person, a);
     else if (p)
-        add_by_shift(a, p, step->who == KAP_STEP_NEXT, now_ns);
+        add_shift_people(a, p, step->who == KAP_STEP_NEXT, now_ns);
 }
 
-static bool names_the_same(const struct kap_step *a, const struct kap_step *b)
+static bool have_same_target(const struct kap_step *a, const struct kap_step *b)
 {
-    return a->who == b->who && is_same(a->people.v, a->people.n, b->people.v, b->people.n) &&
+    return a->who == b->who && are_same_people(a->people.v, a->people.n, b->people.v, b->people.n) &&
            (a->who != KAP_STEP_SCHEDULE || kap_str_eq(a->schedule, b->schedule));
 }
 
@@ -129,15 +131,15 @@ struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
     struct kap_steps *ret = kap_steps_new();
     ret->repeat_ns = p->schedule->repeat_ns;
     for (size_t i = 0; i < p->schedule->nsteps; i++) {
-        struct adding a = { p->owner, ret, &ret->v[ret->n++] };
+        struct step_builder a = { p->owner, ret, &ret->v[ret->n++] };
         add_step(&a, p, &p->schedule->steps[i], now_ns);
         for (size_t k = 0; k < i; k++)
-            a.to->repeats |= names_the_same(&p->schedule->steps[k], &p->schedule->steps[i]);
+            a.step->repeats |= have_same_target(&p->schedule->steps[k], &p->schedule->steps[i]);
     }
     return ret;
 }
 
-static struct kap_steps *steps(void *ctx, struct kap_str schedule, int64_t now_ns)
+static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
 {
     struct kap_oncall *o = ctx;
     kap_lock(&o->lock);
@@ -147,12 +149,12 @@ static struct kap_steps *steps(void *ctx, struct kap_str schedule, int64_t now_n
     return ret;
 }
 
-static struct kap_steps *person(void *ctx, struct kap_str id)
+static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
 {
     struct kap_oncall *o = ctx;
     struct kap_steps *ret = kap_steps_new();
     kap_lock(&o->lock);
-    add_person(&(struct adding){ o, ret, &ret->v[ret->n++] }, id);
+    add_person(&(struct step_builder){ o, ret, &ret->v[ret->n++] }, id);
     kap_unlock(&o->lock);
     return ret;
 }
@@ -169,10 +171,10 @@ struct listing {
 static void list_contacts(void *ctx, struct kap_str name)
 {
     const struct listing *l = ctx;
-    const struct person *p = oncall_person(l->o, name);
+    const struct person *p = oncall_find_person(l->o, name);
     if (!p || kap_map_put(l->seen, p->id, ctx))
         return;
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->ncontacts; i++)
         l->fn(l->ctx, p->contacts[i].id);
 }
 
@@ -181,13 +183,14 @@ static void list_schedule(struct listing *l, struct kap_str schedule)
     const struct plan *p = kap_map_get(l->o->schedules, schedule);
     void *v;
     if (p)
-        oncall_everybody(p, list_contacts, l);
+        oncall_each_person(p, list_contacts, l);
     for (size_t i = 0; p && kap_map_next(l->o->overrides, &i, NULL, &v);)
         if (kap_str_eq(((const struct override *)v)->schedule, schedule))
             list_contacts(l, ((const struct override *)v)->duty.person);
 }
 
-static void contacts(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact), void *fn_ctx)
+static void each_schedule_contact(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact),
+                                  void *fn_ctx)
 {
     struct kap_oncall *o = ctx;
     struct listing l = { o, kap_map_new(), fn, fn_ctx };
@@ -201,37 +204,39 @@ static void contacts(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx
     kap_map_free(l.seen);
 }
 
-bool kap_oncall_contacts(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
-                         void *ctx)
+bool kap_oncall_each_contact(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
+                             void *ctx)
 {
     kap_lock(&o->lock);
-    const struct person *p = oncall_person(o, person);
-    for (size_t i = 0; p && i < p->n; i++)
+    const struct person *p = oncall_find_person(o, person);
+    for (size_t i = 0; p && i < p->ncontacts; i++)
         fn(ctx, p->contacts[i].id);
     kap_unlock(&o->lock);
     return p;
 }
 
-static struct kap_handler *contact(void *ctx, struct kap_str id)
+static struct kap_handler *get_contact_handler(void *ctx, struct kap_str id)
 {
     struct kap_oncall *o = ctx;
     const char *slash = memchr(id.p, '/', id.n);
     struct kap_handler *h = NULL;
     kap_lock(&o->lock);
     const struct person *p = slash ? kap_map_get(o->people, kap_strn(id.p, (size_t)(slash - id.p))) : NULL;
-    for (size_t i = 0; p && i < p->n && !h; i++)
+    for (size_t i = 0; p && i < p->ncontacts && !h; i++)
         if (kap_str_eq(p->contacts[i].id, id))
             h = kap_handler_ref(p->contacts[i].handler);
     kap_unlock(&o->lock);
     return h;
 }
 
-static uint64_t revision(void *ctx)
+static uint64_t get_revision(void *ctx)
 {
     return ((struct kap_oncall *)ctx)->revision;
 }
 
-struct kap_schedules oncall_schedules(struct kap_oncall *o)
+struct kap_schedules oncall_make_callbacks(struct kap_oncall *o)
 {
-    return (struct kap_schedules){ o, revision, steps, person, contact, contacts };
+    return (struct kap_schedules){
+        o, get_revision, get_schedule_steps, get_person_step, get_contact_handler, each_schedule_contact
+    };
 }

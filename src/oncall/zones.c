@@ -7,20 +7,20 @@
 #include <unicode/ucal.h>
 #include <unicode/ustring.h>
 
-enum { CHANGES = 5000, NAMES = 1000, NAME_BYTES = 128 };
+enum { MAX_CHANGES = 5000, MAX_NAMES = 1000, NAME_BYTES = 128 };
 
 struct changes {
     struct kap_tz_change *v;
     size_t n;
 };
 
-struct named {
+struct cached_zone {
     struct kap_tz *zone; /* NULL: unknown */
 };
 
 struct kap_zones {
     struct kap_arena *arena;
-    struct kap_map *definitions, *named;
+    struct kap_map *definitions, *cache;
     const struct kap_tz *of_schedule;
     int64_t to_s, *steps;
 };
@@ -49,9 +49,9 @@ static void add_change(void *ctx, int64_t local_s)
 {
     const struct observance *o = ctx;
     struct changes *c = o->changes;
-    if (c->n == CHANGES)
+    if (c->n == MAX_CHANGES)
         return;
-    c->v = KAP_ARENA_ROOM(o->z->arena, c->v, c->n);
+    c->v = KAP_ARENA_GROW(o->z->arena, c->v, c->n);
     c->v[c->n++] = (struct kap_tz_change){ local_s - o->before_s, (int32_t)o->before_s, (int32_t)o->after_s };
 }
 
@@ -61,7 +61,7 @@ static int64_t local_before_s(const struct observance *o, struct kap_ical_time t
 }
 
 /* Exchange begins its rules in the year 1601. Their changes before 1970 are left out. */
-static bool follow_rule(struct observance *o, struct kap_str text, struct kap_ical_time start)
+static bool expand_rule(struct observance *o, struct kap_str text, struct kap_ical_time start)
 {
     struct kap_recurrence rule;
     if (kap_recurrence_parse(text, start, &rule, NULL) != KAP_OK)
@@ -81,7 +81,7 @@ static bool read_observance(struct kap_zones *z, const struct kap_ical_component
         return false;
     add_change(&o, local_before_s(&o, start));
     for (const struct kap_ical_property *p = c->properties; p; p = p->next) {
-        if (kap_str_is_nocase(p->name, "RRULE") && !follow_rule(&o, p->value, start))
+        if (kap_str_is_nocase(p->name, "RRULE") && !expand_rule(&o, p->value, start))
             return false;
         for (struct kap_str list = p->value; list.n && kap_str_is_nocase(p->name, "RDATE");) {
             if (!kap_ical_time(kap_str_item(&list), &t))
@@ -92,35 +92,35 @@ static bool read_observance(struct kap_zones *z, const struct kap_ical_component
     return true;
 }
 
-static int by_time(const void *left, const void *right)
+static int compare_by_time(const void *left, const void *right)
 {
     const struct kap_tz_change *a = left, *b = right;
     return (a->at_s > b->at_s) - (a->at_s < b->at_s);
 }
 
-static bool use_definition(struct kap_zones *z, struct kap_str name, struct named *ret)
+static bool try_calendar_zone(struct kap_zones *z, struct kap_str name, struct cached_zone *ret)
 {
     const struct kap_ical_component *definition = kap_map_get(z->definitions, name);
     struct changes changes = { 0 };
     for (const struct kap_ical_component *c = definition ? definition->children : NULL; c; c = c->next)
         if (!read_observance(z, c, &changes))
             return false;
-    if (changes.n == 0 || changes.n == CHANGES)
+    if (changes.n == 0 || changes.n == MAX_CHANGES)
         return false;
-    qsort(changes.v, changes.n, sizeof *changes.v, by_time);
+    qsort(changes.v, changes.n, sizeof *changes.v, compare_by_time);
     ret->zone = kap_tz_from_changes(changes.v, changes.n);
     return true;
 }
 
 /* --- names --- */
 
-static bool use_system(struct kap_str name, struct named *ret)
+static bool try_system_zone(struct kap_str name, struct cached_zone *ret)
 {
     return name.n > 0 && kap_tz_new(name, &ret->zone, NULL) == KAP_OK;
 }
 
 /* "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
-static bool use_windows_name(struct kap_str name, struct named *ret)
+static bool try_windows_name(struct kap_str name, struct cached_zone *ret)
 {
     UChar windows[NAME_BYTES], id[NAME_BYTES];
     char text[NAME_BYTES];
@@ -129,35 +129,35 @@ static bool use_windows_name(struct kap_str name, struct named *ret)
     u_strFromUTF8(windows, NAME_BYTES, &n, name.p, (int32_t)name.n, &status);
     n = ucal_getTimeZoneIDForWindowsID(windows, n, NULL, id, NAME_BYTES, &status);
     u_strToUTF8(text, NAME_BYTES, &n, id, n, &status);
-    return U_SUCCESS(status) && use_system(kap_strn(text, (size_t)n), ret);
+    return U_SUCCESS(status) && try_system_zone(kap_strn(text, (size_t)n), ret);
 }
 
 /* "/mozilla.org/20070129_1/Europe/Berlin" */
-static bool use_end_of_path(struct kap_str name, struct named *ret)
+static bool try_path_suffixes(struct kap_str name, struct cached_zone *ret)
 {
     for (size_t i = 0; i < name.n && name.p[0] == '/'; i++)
-        if (name.p[i] == '/' && use_system(kap_strn(name.p + i + 1, name.n - i - 1), ret))
+        if (name.p[i] == '/' && try_system_zone(kap_strn(name.p + i + 1, name.n - i - 1), ret))
             return true;
     return false;
 }
 
 /* For a name like "Europe/Berlin" the system counts, because calendars often define only some years of such a zone. For
  * other names the calendar counts: its "EST" may have summer time. */
-static bool resolve(struct kap_zones *z, struct kap_str name, struct named *ret)
+static bool resolve_zone(struct kap_zones *z, struct kap_str name, struct cached_zone *ret)
 {
     if (name.n >= NAME_BYTES)
-        return use_definition(z, name, ret);
-    return (memchr(name.p, '/', name.n) && use_system(name, ret)) || use_definition(z, name, ret) ||
-           use_system(name, ret) || use_windows_name(name, ret) || use_end_of_path(name, ret);
+        return try_calendar_zone(z, name, ret);
+    return (memchr(name.p, '/', name.n) && try_system_zone(name, ret)) || try_calendar_zone(z, name, ret) ||
+           try_system_zone(name, ret) || try_windows_name(name, ret) || try_path_suffixes(name, ret);
 }
 
 const struct kap_tz *kap_zones_find(struct kap_zones *z, struct kap_str name)
 {
-    struct named *found = kap_map_get(z->named, name);
-    if (!found && kap_map_len(z->named) < NAMES) {
-        found = KAP_ARENA_NEW(z->arena, struct named);
-        (void)resolve(z, name, found);
-        kap_map_put(z->named, name, found);
+    struct cached_zone *found = kap_map_get(z->cache, name);
+    if (!found && kap_map_len(z->cache) < MAX_NAMES) {
+        found = KAP_ARENA_NEW(z->arena, struct cached_zone);
+        (void)resolve_zone(z, name, found);
+        kap_map_put(z->cache, name, found);
     }
     return found ? found->zone : NULL;
 }
@@ -184,9 +184,9 @@ struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, cons
 void kap_zones_free(struct kap_zones *z)
 {
     void *named;
-    for (size_t i = 0; kap_map_next(z->named, &i, NULL, &named);)
-        kap_tz_free(((struct named *)named)->zone);
-    kap_map_free(z->named);
+    for (size_t i = 0; kap_map_next(z->cache, &i, NULL, &named);)
+        kap_tz_free(((struct cached_zone *)named)->zone);
+    kap_map_free(z->cache);
     kap_map_free(z->definitions);
     kap_arena_free(z->arena);
 }

@@ -25,11 +25,11 @@
 #define MEMORY_BYTES ((rlim_t)1 << 30)
 #define PROCESSOR_S 300
 #define INPUT_BYTES (64 << 20)
-#define NICENESS 10          /* a tenth of a processor that a task wants too */
-#define IDLE_CLASS (3 << 13) /* ioprio_set(2) */
+#define NICENESS 10           /* a tenth of a processor that a task wants too */
+#define IOPRIO_IDLE (3 << 13) /* ioprio_set(2) */
 
-struct work {
-    json_t *tree;
+struct backtest_process {
+    json_t *request;
     const struct kap_config_backtest *settings;
     struct kap_config *config;
     struct kap_influxdb *influxdb;
@@ -38,12 +38,12 @@ struct work {
 /* --- limits --- */
 
 /* Tasks come first. SCHED_IDLE would leave the person who waits almost nothing on a server whose processors are busy. */
-static void step_back(void)
+static void lower_priority(void)
 {
     const struct sched_param none = { 0 };
     (void)sched_setscheduler(0, SCHED_BATCH, &none);
     (void)setpriority(PRIO_PROCESS, 0, NICENESS);
-    (void)syscall(SYS_ioprio_set, 1, 0, IDLE_CLASS);
+    (void)syscall(SYS_ioprio_set, 1, 0, IOPRIO_IDLE);
 }
 
 static void set_limits(void)
@@ -87,16 +87,16 @@ static enum kap_status load_config(const json_t *text, struct kap_config **ret, 
     return st;
 }
 
-static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
+static void get_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
-    const struct work *w = ctx;
+    const struct backtest_process *w = ctx;
     if (type->section)
         ret->config = kap_config_elements(w->config, type->section, &ret->nconfigs);
 }
 
 /* --- output --- */
 
-static void print(json_t *line)
+static void print_line(json_t *line)
 {
     char *text = json_dumps(line, JSON_COMPACT);
     if (text)
@@ -110,68 +110,68 @@ static void show_progress(void *ctx, int64_t done_ns, uint64_t points)
 {
     const struct kap_backtest *b = ctx;
     const double part = (double)(done_ns - b->from_ns) / (double)(b->to_ns - b->from_ns);
-    print(
+    print_line(
         json_pack("{s:{s:f,s:I}}", "progress", "done", KAP_MIN(KAP_MAX(part, 0.0), 1.0), "points", (json_int_t)points));
 }
 
 /* --- the whole --- */
 
-static enum kap_status run(struct work *w, struct kap_error *err)
+static enum kap_status run_backtest(struct backtest_process *w, struct kap_error *err)
 {
-    struct kap_backtest_request own;
+    struct kap_backtest_request parsed;
     json_t *result = NULL;
     uint64_t cache_bytes = 0;
     struct kap_registry registry = kap_client_registry;
-    registry.defaults = kap_node_defaults_of(w->config);
+    registry.defaults = kap_node_defaults_from_config(w->config);
     struct kap_backtest b = { .registry = &registry,
-                              .env = handler_env,
+                              .env = get_handler_env,
                               .env_ctx = w,
                               .zone = &kap_tz_local,
                               .now_ns = kap_clock_wall(&kap_clock_system),
                               .progress = show_progress,
                               .ctx = &b };
     (void)kap_size_parse(w->settings->cache_size, &cache_bytes);
-    const char *folder = json_string_value(json_object_get(w->tree, "folder"));
-    b.folder = cache_bytes ? folder : NULL;
+    const char *folder = json_string_value(json_object_get(w->request, "folder"));
+    b.cache_folder = cache_bytes ? folder : NULL;
     const struct kap_config_root *root = kap_config_section(w->config, "");
     const struct kap_config_alert *alert = kap_config_section(w->config, "alert");
     b.cache_bytes = cache_bytes;
     b.hostname = root->hostname;
     b.single_messages = (unsigned)KAP_MIN(KAP_MAX(alert->single_messages, 0), INT32_MAX);
-    b.log = json_string_value(json_object_get(w->tree, "log"));
+    b.input_log = json_string_value(json_object_get(w->request, "log"));
     b.influxdb = w->influxdb;
-    enum kap_status st = kap_backtest_read(w->tree, &own, &b, err);
+    enum kap_status st = kap_backtest_read_request(w->request, &parsed, &b, err);
     if (st == KAP_OK)
         st = kap_backtest_run(&b, &result, err);
     if (folder)
         kap_hour_cache_limit(folder, cache_bytes);
-    kap_backtest_request_done(&own);
+    kap_backtest_request_done(&parsed);
     if (st == KAP_OK)
-        print(json_pack("{s:o}", "result", result));
+        print_line(json_pack("{s:o}", "result", result));
     return st;
 }
 
-static enum kap_status prepare_and_run(struct work *w, struct kap_error *err)
+static enum kap_status prepare_and_run(struct backtest_process *w, struct kap_error *err)
 {
-    KAP_TRY(read_input(&w->tree, err));
-    KAP_TRY(load_config(json_object_get(w->tree, "config"), &w->config, err));
+    KAP_TRY(read_input(&w->request, err));
+    KAP_TRY(load_config(json_object_get(w->request, "config"), &w->config, err));
     w->settings = kap_config_section(w->config, "backtest");
     if (w->settings->low_priority)
-        step_back();
-    w->influxdb = kap_daemon_influxdb(w->config);
-    return run(w, err);
+        lower_priority();
+    w->influxdb = kap_daemon_influxdb_new(w->config);
+    return run_backtest(w, err);
 }
 
 int kap_daemon_backtest(void)
 {
-    struct work w = { 0 };
+    struct backtest_process w = { 0 };
     struct kap_error err;
     set_limits();
     const enum kap_status st = prepare_and_run(&w, &err);
     if (st != KAP_OK)
-        print(json_pack("{s:s}", "error", err.msg));
+        print_line(json_pack("{s:s}", "error", err.msg));
     kap_influxdb_free(w.influxdb);
     kap_config_free(w.config);
-    json_decref(w.tree);
+    json_decref(w.request);
     return st == KAP_OK ? 0 : KAP_BACKTEST_FAILED;
 }

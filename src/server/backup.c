@@ -24,7 +24,7 @@
 
 /* --- making --- */
 
-static enum kap_status open_copy(const char *path, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+static enum kap_status open_backup(const char *path, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     struct stat st;
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -49,7 +49,7 @@ struct open_alerts {
     struct open_alert *first, **last;
 };
 
-static void note_open(void *ctx, struct kap_row_name row, struct kap_str packed)
+static void collect_open_alert(void *ctx, struct kap_row_name row, struct kap_str packed)
 {
     struct open_alerts *all = ctx;
     struct open_alert *one = KAP_ARENA_NEW(all->arena, struct open_alert);
@@ -63,12 +63,13 @@ static void note_open(void *ctx, struct kap_row_name row, struct kap_str packed)
 }
 
 /* All of one moment, which is before that of the definitions: no alert is missing whose task is there. */
-static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const char *path, struct kap_error *err)
+static enum kap_status write_backup(struct kap_cluster *c, struct kap_alerts *a, const char *path,
+                                    struct kap_error *err)
 {
     struct open_alerts all = { .arena = kap_arena_new() };
     struct kap_backup_alerts *to;
     all.last = &all.first;
-    kap_topics_pack_open_rows(kap_alerts_topics(a), note_open, &all);
+    kap_topics_pack_open_rows(kap_alerts_topics(a), collect_open_alert, &all);
     enum kap_status st = kap_cluster_copy_definitions(c, path, err);
     if (st == KAP_OK)
         st = kap_backup_alerts_begin(path, &to, err);
@@ -82,18 +83,18 @@ static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const c
 }
 
 /* In a folder that only this user can read: definitions contain secrets. */
-static enum kap_status make_in(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit, const char *parent,
-                               int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+static enum kap_status make_backup_in(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
+                                      const char *parent, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", parent);
     if (mkdtemp(folder) == NULL)
         return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", parent, strerror(errno));
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", folder), *journal = kap_asprintf("%s-journal", path);
-    enum kap_status st = copy(c, a, path, err);
+    enum kap_status st = write_backup(c, a, path, err);
     if (st == KAP_OK && kap_audit_journal(audit))
         st = kap_backup_audit_write(path, kap_audit_journal(audit), err);
     if (st == KAP_OK)
-        st = open_copy(path, ret_fd, ret_bytes, err);
+        st = open_backup(path, ret_fd, ret_bytes, err);
     unlink(journal);
     unlink(path);
     rmdir(folder);
@@ -105,17 +106,17 @@ static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, 
                                    const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     const char *temporary = getenv("TMPDIR");
-    if (make_in(c, a, audit, data_dir, ret_fd, ret_bytes, err) == KAP_OK)
+    if (make_backup_in(c, a, audit, data_dir, ret_fd, ret_bytes, err) == KAP_OK)
         return KAP_OK;
-    return make_in(c, a, audit, temporary && *temporary ? temporary : "/tmp", ret_fd, ret_bytes, err);
+    return make_backup_in(c, a, audit, temporary && *temporary ? temporary : "/tmp", ret_fd, ret_bytes, err);
 }
 
 /* --- taking --- */
 
-struct taking {
+struct alert_restore {
     const char *data_dir;
-    struct kap_alert_db *db; /* NULL: there was no alert yet */
-    struct kap_map *known;   /* topic, a zero byte and ID -> struct kap_row_times */
+    struct kap_alert_db *db;  /* NULL: there was no alert yet */
+    struct kap_map *existing; /* topic, a zero byte and ID -> struct kap_row_times */
     /* alert.db has all changes of the backup's alerts up to this time. If it lacks such an alert, that has ended and was
      * forgotten. INT64_MIN: the backup is of another server, or alert.db has lost rows. */
     int64_t complete_until_ns;
@@ -124,34 +125,35 @@ struct taking {
     struct kap_error *err;
 };
 
-static void key_of(struct kap_buf *key, struct kap_str topic, struct kap_str id)
+static void make_key(struct kap_buf *key, struct kap_str topic, struct kap_str id)
 {
     kap_buf_add(key, topic);
     kap_buf_addc(key, '\0');
     kap_buf_add(key, id);
 }
 
-static void note_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
-                       const struct kap_str *handlers, size_t nhandlers)
+static void ignore_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
+                         const struct kap_str *handlers, size_t nhandlers)
 {
 }
 
-static void note_known(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str state)
+static void note_existing_alert(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp,
+                                struct kap_str state)
 {
-    struct taking *t = ctx;
+    struct alert_restore *t = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     struct kap_row_times times;
     if (!kap_packed_row_read_times(kap_alerts_unwrap_row(state), &times))
         return;
-    key_of(&key, topic, id);
+    make_key(&key, topic, id);
     struct kap_row_times *at = KAP_NEW(struct kap_row_times);
     *at = times;
-    kap_free(kap_map_put(t->known, kap_buf_str(&key), at));
+    kap_free(kap_map_put(t->existing, kap_buf_str(&key), at));
 }
 
-static enum kap_status open_alerts(struct taking *t)
+static enum kap_status open_alert_db(struct alert_restore *t)
 {
-    const struct kap_alert_db_loader loader = { .event = note_event, .state = note_known, .ctx = t };
+    const struct kap_alert_db_loader loader = { .event = ignore_event, .state = note_existing_alert, .ctx = t };
     const unsigned damaged = kap_damage_count();
     KAP_TRY(kap_alert_db_open(t->data_dir, &t->db, t->err));
     if (kap_damage_count() != damaged)
@@ -159,19 +161,19 @@ static enum kap_status open_alerts(struct taking *t)
     return kap_alert_db_load(t->db, &loader, t->err);
 }
 
-static void take(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str state)
+static void restore_alert(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str state)
 {
-    struct taking *t = ctx;
+    struct alert_restore *t = ctx;
     struct kap_row_times times;
     if (t->status == KAP_OK && !t->db)
-        t->status = open_alerts(t);
+        t->status = open_alert_db(t);
     if (t->status != KAP_OK || !kap_packed_row_read_times(kap_alerts_unwrap_row(state), &times))
         return;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    key_of(&key, topic, id);
-    const struct kap_row_times *known = kap_map_get(t->known, kap_buf_str(&key));
-    if (known ? known->event_ns >= times.event_ns || known->changed_ns >= times.changed_ns
-              : times.changed_ns <= t->complete_until_ns)
+    make_key(&key, topic, id);
+    const struct kap_row_times *existing = kap_map_get(t->existing, kap_buf_str(&key));
+    if (existing ? existing->event_ns >= times.event_ns || existing->changed_ns >= times.changed_ns
+                 : times.changed_ns <= t->complete_until_ns)
         return;
     /* Its position in the log of deliveries is after everything that this server knows, so it is sent to other
      * members. */
@@ -179,13 +181,13 @@ static void take(void *ctx, struct kap_str topic, struct kap_str id, struct kap_
     t->n++;
 }
 
-static void free_known(struct kap_map *known)
+static void free_existing(struct kap_map *existing)
 {
     size_t i = 0;
     void *at;
-    while (kap_map_next(known, &i, NULL, &at))
+    while (kap_map_next(existing, &i, NULL, &at))
         kap_free(at);
-    kap_map_free(known);
+    kap_map_free(existing);
 }
 
 static int64_t find_latest_write(const char *data_dir)
@@ -202,19 +204,19 @@ static int64_t find_latest_write(const char *data_dir)
     return latest_ns;
 }
 
-static enum kap_status take_alerts(const char *data_dir, bool is_own, struct kap_error *err)
+static enum kap_status restore_alerts(const char *data_dir, bool is_own, struct kap_error *err)
 {
-    struct taking t = { .data_dir = data_dir,
-                        .known = kap_map_new(),
-                        .complete_until_ns = is_own ? find_latest_write(data_dir) : INT64_MIN,
-                        .err = err };
-    enum kap_status st = kap_backup_alerts_read(data_dir, take, &t, err);
+    struct alert_restore t = { .data_dir = data_dir,
+                               .existing = kap_map_new(),
+                               .complete_until_ns = is_own ? find_latest_write(data_dir) : INT64_MIN,
+                               .err = err };
+    enum kap_status st = kap_backup_alerts_read(data_dir, restore_alert, &t, err);
     if (st == KAP_OK)
         st = t.status;
     if (st == KAP_OK && t.db)
         st = kap_alert_db_flush(t.db, err);
     kap_alert_db_close(t.db);
-    free_known(t.known);
+    free_existing(t.existing);
     if (st == KAP_OK && t.n)
         kap_log(KAP_LOG_INFO, "store", "the backup's open alerts are taken up", kap_kv_i("alerts", (int64_t)t.n));
     return st;
@@ -234,7 +236,7 @@ static void count_member(void *ctx, const struct kap_catalog_row *row)
     memcpy(m->latest, row->id.p, row->id.n);
 }
 
-static enum kap_status leave_old_machine(const struct kap_restored *r, struct kap_error *err)
+static enum kap_status remove_former_server(const struct kap_backup_restore_options *r, struct kap_error *err)
 {
     struct kap_catalog_db *db;
     struct members m = { .n = 0 };
@@ -249,7 +251,8 @@ static enum kap_status leave_old_machine(const struct kap_restored *r, struct ka
     return st;
 }
 
-static enum kap_status take_audit(const struct kap_restored *r, const char *catalog, struct kap_error *err)
+static enum kap_status restore_audit(const struct kap_backup_restore_options *r, const char *catalog,
+                                     struct kap_error *err)
 {
     struct kap_audit *audit = kap_audit_new(&(struct kap_audit_options){
         .data_dir = r->data_dir, .server_id = r->server_id, .config = r->config, .clock = &kap_clock_system });
@@ -262,34 +265,34 @@ static enum kap_status take_audit(const struct kap_restored *r, const char *cata
     return st;
 }
 
-enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err)
+enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_options *r, struct kap_error *err)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", r->data_dir);
     if (!kap_restore_is_backup(catalog))
         return KAP_OK;
-    if (r->takes_alerts)
-        KAP_TRY(take_alerts(r->data_dir, kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, r->server_id), err));
+    if (r->restores_alerts)
+        KAP_TRY(restore_alerts(r->data_dir, kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, r->server_id), err));
     kap_backup_alerts_drop(r->data_dir);
-    KAP_TRY(take_audit(r, catalog, err));
-    return leave_old_machine(r, err); /* opens the database: from here on it is this server's */
+    KAP_TRY(restore_audit(r, catalog, err));
+    return remove_former_server(r, err); /* opens the database: from here on it is this server's */
 }
 
 /* --- the route --- */
 
-struct copy {
+struct download {
     int fd;
 };
 
-static int64_t read_copy(void *ctx, uint64_t offset, char *buf, size_t n)
+static int64_t read_download(void *ctx, uint64_t offset, char *buf, size_t n)
 {
-    const struct copy *c = ctx;
+    const struct download *c = ctx;
     const ssize_t got = pread(c->fd, buf, n, (off_t)offset);
     return got > 0 ? got : -1;
 }
 
-static void copy_done(void *ctx)
+static void free_download(void *ctx)
 {
-    struct copy *c = ctx;
+    struct download *c = ctx;
     close(c->fd);
     kap_free(c);
 }
@@ -305,15 +308,15 @@ static void send_backup(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, st, &err);
         return;
     }
-    struct copy *c = KAP_NEW(struct copy);
+    struct download *c = KAP_NEW(struct download);
     c->fd = fd;
     kap_reply_stream(rq, 200,
                      &(struct kap_stream){ .ctx = c,
                                            .size = size,
                                            .content_type = "application/octet-stream",
                                            .file_name = "catalog.db",
-                                           .read = read_copy,
-                                           .done = copy_done });
+                                           .read = read_download,
+                                           .done = free_download });
 }
 
 const struct kap_route kap_routes_backup[] = {

@@ -10,14 +10,14 @@
 
 extern const struct kap_route kap_routes_backup[]; /* their context is a struct kap_api */
 
-struct kap_restored {
+struct kap_backup_restore_options {
     const char *data_dir, *server_id;
-    bool takes_alerts; /* [alert] persist-topics */
+    bool restores_alerts; /* [alert] persist-topics */
     const struct kap_config *config;
 };
 /* Before the stores are opened: if catalog.db is a backup that no server has opened yet, its open alerts are copied
  * to alert.db, except those that have changed or ended there. A server that was alone, on another machine, does not become
  * a member beside this one. */
-enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err);
+enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_options *r, struct kap_error *err);
 
 #endif

@@ -23,10 +23,10 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define OTHER_FILES 512
+#define RESERVED_FILES 512
 #define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
-static struct kap_cluster_options cluster_options(struct kap_daemon *d)
+static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
 {
     return (struct kap_cluster_options){ .loop = d->loop,
                                          .clock = &kap_clock_system,
@@ -43,9 +43,9 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->data_dir = kap_strdup(d->root->data_dir.n ? d->root->data_dir.p : DATA_DIR_DEFAULT);
     kap_damage_begin(d->data_dir);
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
-    d->identity_open = true;
+    d->is_identity_open = true;
     kap_checkpoint_sweep(d->data_dir, NULL, NULL);
-    kap_daemon_begin(d, KAP_PART_CRASHES);
+    kap_daemon_register_part(d, KAP_PART_CRASHES);
     d->crashes = kap_crashes_new(d->data_dir, d->identity.server_id, d->root->hostname);
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
     if (kap_restore_finish(d->data_dir))
@@ -55,29 +55,30 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     bool has_lost_rows;
     KAP_TRY(kap_cluster_repair_catalog(d->data_dir, &has_lost_rows, err));
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
-    const struct kap_restored restored = { d->data_dir, d->identity.server_id, alert->persist_topics, d->config };
-    KAP_TRY(kap_backup_take_up(&restored, err));
+    const struct kap_backup_restore_options restored = { d->data_dir, d->identity.server_id, alert->persist_topics,
+                                                         d->config };
+    KAP_TRY(kap_backup_finish_restore(&restored, err));
     KAP_TRY(kap_shadow_forget_members(d->data_dir, &d->identity, err));
     d->loop = kap_loop_new();
-    struct kap_cluster_options cluster = cluster_options(d);
+    struct kap_cluster_options cluster = make_cluster_options(d);
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
     d->has_lost_identity = cluster.has_lost_identity;
-    kap_daemon_begin(d, KAP_PART_IMPORT);
-    KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
-    kap_daemon_begin(d, KAP_PART_HISTORY);
+    kap_daemon_register_part(d, KAP_PART_IMPORT);
+    KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
+    kap_daemon_register_part(d, KAP_PART_HISTORY);
     d->changes = kap_changes_new();
     const struct kap_history_listener listener = kap_daemon_history_listener(d);
     d->history = kap_history_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
-    kap_daemon_begin(d, KAP_PART_CATALOG);
+    kap_daemon_register_part(d, KAP_PART_CATALOG);
     d->catalog = kap_catalog_definitions_new(d->loop);
     d->definitions = kap_catalog_definitions_registry(d->catalog);
-    kap_daemon_begin(d, KAP_PART_AUDIT);
+    kap_daemon_register_part(d, KAP_PART_AUDIT);
     d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
                                                           .server_id = d->identity.server_id,
                                                           .config = d->config,
                                                           .clock = &kap_clock_system,
                                                           .definitions = d->definitions });
-    kap_daemon_begin(d, KAP_PART_OUTPUTS);
+    kap_daemon_register_part(d, KAP_PART_OUTPUTS);
     d->outputs = kap_outputs_new();
     return KAP_OK;
 }
@@ -91,17 +92,17 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
                                                 .identity = &d->identity,
                                                 .data_dir = d->data_dir,
                                                 .hostname = d->root->hostname };
-    kap_daemon_begin(d, KAP_PART_ALERTS);
+    kap_daemon_register_part(d, KAP_PART_ALERTS);
     d->alerts = kap_alerts_new(&options);
     KAP_TRY(kap_alerts_open(d->alerts, err));
-    const struct kap_cluster_options cluster = cluster_options(d);
+    const struct kap_cluster_options cluster = make_cluster_options(d);
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
-    kap_daemon_begin(d, KAP_PART_CLUSTER);
+    kap_daemon_register_part(d, KAP_PART_CLUSTER);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
     d->is_setting_up = kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS;
-    kap_daemon_begin(d, KAP_PART_PEERS);
+    kap_daemon_register_part(d, KAP_PART_PEERS);
     d->peers = kap_peers_new(d->loop, d->cluster);
-    kap_daemon_begin(d, KAP_PART_CRASH_REPORTS);
+    kap_daemon_register_part(d, KAP_PART_CRASH_REPORTS);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
     kap_catalog_definitions_connect(d->catalog, d->cluster);
     const struct kap_config_override *override = kap_config_section(d->config, "config-override");
@@ -112,61 +113,61 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
         .changed = kap_daemon_config_changed,
         .changed_ctx = d,
     };
-    kap_daemon_begin(d, KAP_PART_OVERRIDES);
+    kap_daemon_register_part(d, KAP_PART_OVERRIDES);
     KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
-    kap_alerts_overrides(d->alerts, d->overrides);
-    kap_daemon_begin(d, KAP_PART_ALERTS); /* From now on they use the cluster and the overrides. */
+    kap_alerts_set_overrides(d->alerts, d->overrides);
+    kap_daemon_register_part(d, KAP_PART_ALERTS); /* From now on they use the cluster and the overrides. */
     return KAP_OK;
 }
 
-static void room_at_influxdb(void *ctx)
+static void on_influxdb_has_space(void *ctx)
 {
-    kap_engine_room(ctx);
+    kap_engine_wake_writers(ctx);
 }
 
-static struct kap_shared_call *begin_once(void *once, const struct kap_shared_call_spec *work,
-                                          void (*is_ready)(void *arg), void *arg)
+static struct kap_shared_call *begin_shared_call(void *shared_calls, const struct kap_shared_call_spec *spec,
+                                                 void (*is_ready)(void *arg), void *arg)
 {
-    return kap_shared_call_begin(once, work, is_ready, arg);
+    return kap_shared_call_begin(shared_calls, spec, is_ready, arg);
 }
 
-static void store_events(void *daemon)
+static void await_events_stored(void *daemon)
 {
     kap_alerts_await_stored(((struct kap_daemon *)daemon)->alerts);
 }
 
-static void store_state(void *daemon, struct kap_str task)
+static void request_checkpoint(void *daemon, struct kap_str task)
 {
     kap_tasks_save_soon(((struct kap_daemon *)daemon)->tasks, task);
 }
 
-static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
+static enum kap_status open_cluster_input(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(d->config, "cluster");
-    const struct kap_cluster_input_options order = { .self = d->identity.server_id,
-                                                     .loop = d->loop,
-                                                     .peers = d->peers,
-                                                     .alerts = d->alerts,
-                                                     .engine = d->engine,
-                                                     .data_dir = d->data_dir,
-                                                     .services = &d->services.api,
-                                                     .log = d->input_log,
-                                                     .standby = d->services.standby,
-                                                     .median_clock = kap_cluster_get_median_clock(d->cluster),
-                                                     .stores_responses = d->services.api.alerts_are_stored,
-                                                     .task_redundancy = cluster->task_redundancy,
-                                                     .definitions = d->definitions,
-                                                     .clock = &kap_clock_system };
-    kap_daemon_begin(d, KAP_PART_CLUSTER_INPUT);
-    KAP_TRY(kap_cluster_input_new(&order, &d->order, err));
-    d->services.order = d->order;
-    kap_daemon_begin(d, KAP_PART_SHARED_CALLS);
-    d->once = kap_shared_calls_new(&(struct kap_shared_calls_options){ .self = d->identity.server_id,
-                                                                       .loop = d->loop,
-                                                                       .cluster = d->cluster,
-                                                                       .peers = d->peers,
-                                                                       .alerts = d->alerts });
-    d->services.once = d->once;
+    const struct kap_cluster_input_options options = { .self = d->identity.server_id,
+                                                       .loop = d->loop,
+                                                       .peers = d->peers,
+                                                       .alerts = d->alerts,
+                                                       .engine = d->engine,
+                                                       .data_dir = d->data_dir,
+                                                       .services = &d->services.api,
+                                                       .log = d->input_log,
+                                                       .standby = d->services.standby,
+                                                       .median_clock = kap_cluster_get_median_clock(d->cluster),
+                                                       .stores_responses = d->services.api.alerts_are_stored,
+                                                       .task_redundancy = cluster->task_redundancy,
+                                                       .definitions = d->definitions,
+                                                       .clock = &kap_clock_system };
+    kap_daemon_register_part(d, KAP_PART_CLUSTER_INPUT);
+    KAP_TRY(kap_cluster_input_new(&options, &d->cluster_input, err));
+    d->services.cluster_input = d->cluster_input;
+    kap_daemon_register_part(d, KAP_PART_SHARED_CALLS);
+    d->shared_calls = kap_shared_calls_new(&(struct kap_shared_calls_options){ .self = d->identity.server_id,
+                                                                               .loop = d->loop,
+                                                                               .cluster = d->cluster,
+                                                                               .peers = d->peers,
+                                                                               .alerts = d->alerts });
+    d->services.shared_calls = d->shared_calls;
     return KAP_OK;
 }
 
@@ -176,9 +177,9 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     d->services.outputs = d->outputs;
     d->services.cluster = d->cluster;
     d->services.overrides = d->overrides;
-    kap_daemon_begin(d, KAP_PART_INFLUXDB);
-    d->services.influxdb = d->influxdb = kap_daemon_influxdb(kap_overrides_config(d->overrides));
-    kap_daemon_influxdb_keep(d->influxdb, d->config, d->data_dir);
+    kap_daemon_register_part(d, KAP_PART_INFLUXDB);
+    d->services.influxdb = d->influxdb = kap_daemon_influxdb_new(kap_overrides_config(d->overrides));
+    kap_daemon_influxdb_persist(d->influxdb, d->config, d->data_dir);
     kap_daemon_services_init(&d->services, &kap_clock_system, d->root->hostname, &d->identity);
     d->services.api.console_url = kap_alerts_console_url(d->alerts);
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
@@ -188,9 +189,9 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                          .influxdb = d->influxdb,
                                                          .clock = &kap_clock_system,
                                                          .doubt_ns = KAP_DEDUP_WINDOW_NS };
-    kap_daemon_begin(d, KAP_PART_STANDBY);
+    kap_daemon_register_part(d, KAP_PART_STANDBY);
     d->services.standby = kap_standby_service_new(&standby);
-    kap_daemon_begin(d, KAP_PART_UDFS);
+    kap_daemon_register_part(d, KAP_PART_UDFS);
     KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
     const struct kap_config_task *limits = kap_config_section(d->config, "task");
     const struct kap_engine_options engine = { .clock = &kap_clock_system,
@@ -198,28 +199,28 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
                                                            .process_bytes = kap_read_memory_limit(),
                                                            .forget_groups_ns = limits->forget_groups_after_ns } };
-    kap_daemon_begin(d, KAP_PART_ENGINE);
+    kap_daemon_register_part(d, KAP_PART_ENGINE);
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
-    kap_daemon_begin(d, KAP_PART_INPUT_LOG);
-    d->input_log = kap_daemon_input_log(d->config, d->data_dir, d->engine);
-    kap_daemon_begin(d, KAP_PART_ENGINE); /* From now on it writes to the input log. */
-    kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
-    kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);
+    kap_daemon_register_part(d, KAP_PART_INPUT_LOG);
+    d->input_log = kap_daemon_open_input_log(d->config, d->data_dir, d->engine);
+    kap_daemon_register_part(d, KAP_PART_ENGINE); /* From now on it writes to the input log. */
+    kap_engine_set_backpressure(d->engine, kap_influxdb_backpressure(d->influxdb));
+    kap_influxdb_on_capacity(d->influxdb, on_influxdb_has_space, d->engine);
     d->services.engine = d->engine;
     d->services.api.clock = kap_engine_clock(d->engine);
-    KAP_TRY(open_order(d, err));
+    KAP_TRY(open_cluster_input(d, err));
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
                                            .clock = kap_cluster_get_median_clock(d->cluster),
                                            .zone = &kap_tz_local,
-                                           .begin_once = begin_once,
-                                           .finish_once = kap_shared_call_finish,
-                                           .once_ctx = d->once,
-                                           .store_events = store_events,
-                                           .store_state = store_state,
+                                           .begin_shared_call = begin_shared_call,
+                                           .finish_shared_call = kap_shared_call_finish,
+                                           .shared_call_ctx = d->shared_calls,
+                                           .store_events = await_events_stored,
+                                           .store_state = request_checkpoint,
                                            .store_ctx = d };
-    kap_daemon_input_log_ticks(d->input_log, &batches);
-    kap_daemon_begin(d, KAP_PART_BATCHES);
+    kap_daemon_wire_batch_progress(d->input_log, &batches);
+    kap_daemon_register_part(d, KAP_PART_BATCHES);
     d->batches = kap_batches_new(&batches);
     return KAP_OK;
 }
@@ -236,17 +237,17 @@ static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *er
                                                    .data_dir = d->data_dir,
                                                    .log = d->input_log,
                                                    .checkpoint_interval_ns = task->snapshot_interval_ns,
-                                                   .feed = kap_cluster_input_feed(d->order) };
-    kap_daemon_transfer_links(d, &state_transfer);
-    kap_daemon_begin(d, KAP_PART_STATE_TRANSFER);
+                                                   .feed = kap_cluster_input_get_feed(d->cluster_input) };
+    kap_daemon_wire_transfer(d, &state_transfer);
+    kap_daemon_register_part(d, KAP_PART_STATE_TRANSFER);
     d->state_transfer = kap_transfer_new(&state_transfer);
-    kap_daemon_begin(d, KAP_PART_PROXY);
+    kap_daemon_register_part(d, KAP_PART_PROXY);
     d->proxy = kap_proxy_new(d->peers, d->state_transfer);
     return KAP_OK;
 }
 
 /* Backfilling refuses no groups, and fails at twice this budget. */
-static int64_t choose_fill_budget(const struct kap_config_task *task)
+static int64_t choose_backfill_budget(const struct kap_config_task *task)
 {
     return task->memory_budget > 0 ? task->memory_budget : (int64_t)(kap_read_memory_limit() / 4);
 }
@@ -260,23 +261,23 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
                                        .id = deadman->id,
                                        .message = deadman->message,
                                        .global = deadman->global };
-    d->checkpoints = kap_asprintf("%s/checkpoints", d->data_dir);
+    d->checkpoint_dir = kap_asprintf("%s/checkpoints", d->data_dir);
     struct kap_tasks_options tasks = { .definitions = d->definitions,
                                        .engine = d->engine,
                                        .registry = kap_udfs_registry(d->udfs),
                                        .deadman = &d->deadman,
                                        .clock = &kap_clock_system,
-                                       .checkpoints = d->checkpoints,
+                                       .checkpoint_dir = d->checkpoint_dir,
                                        .data_dir = d->data_dir,
                                        .checkpoint_interval_ns = task->snapshot_interval_ns,
-                                       .fill = { .influxdb = task->fill ? d->influxdb : NULL,
-                                                 .log = d->input_log,
-                                                 .services = &d->services.api,
-                                                 .budget_bytes = choose_fill_budget(task) } };
-    kap_daemon_task_links(d, &tasks);
-    kap_daemon_begin(d, KAP_PART_TASKS);
+                                       .backfill = { .influxdb = task->fill ? d->influxdb : NULL,
+                                                     .log = d->input_log,
+                                                     .services = &d->services.api,
+                                                     .budget_bytes = choose_backfill_budget(task) } };
+    kap_daemon_wire_tasks(d, &tasks);
+    kap_daemon_register_part(d, KAP_PART_TASKS);
     KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));
-    kap_daemon_begin(d, KAP_PART_TRANSFERS);
+    kap_daemon_register_part(d, KAP_PART_TRANSFERS);
     kap_transfer_attach(d->state_transfer, d->tasks);
     const struct kap_config_replay *replay = kap_config_section(d->config, "replay");
     KAP_AUTO_FREE char *recordings = replay->dir.n ? kap_strndup(replay->dir.p, replay->dir.n)
@@ -289,28 +290,28 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
                                                  .zone = &kap_tz_local,
                                                  .dir = recordings,
                                                  .data_dir = d->data_dir };
-    kap_daemon_begin(d, KAP_PART_REPLAYS);
+    kap_daemon_register_part(d, KAP_PART_REPLAYS);
     KAP_TRY(kap_replays_new(&replays, &d->replays, err));
-    if (d->takeover)
-        kap_import_replays(d->takeover, d->replays);
-    kap_import_free(KAP_STEAL(d->takeover));
+    if (d->import)
+        kap_import_replays(d->import, d->replays);
+    kap_import_free(KAP_STEAL(d->import));
     return KAP_OK;
 }
 
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
-    kap_daemon_begin(d, KAP_PART_HANDLERS);
+    kap_daemon_register_part(d, KAP_PART_HANDLERS);
     KAP_TRY(kap_topic_handlers_new(d->definitions, kap_alerts_topics(d->alerts), &d->handlers, err));
-    kap_daemon_begin(d, KAP_PART_SILENCES);
+    kap_daemon_register_part(d, KAP_PART_SILENCES);
     KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
-    kap_alerts_store_silences(d->alerts, d->silences);
+    kap_alerts_set_silence_store(d->alerts, d->silences);
     d->inhibitions = (struct kap_stored_inhibitions){ d->definitions, kap_alerts_topics(d->alerts) };
     KAP_TRY(kap_stored_inhibitions_register(&d->inhibitions, err));
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
-    kap_daemon_begin(d, KAP_PART_USERS);
+    kap_daemon_register_part(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
-    kap_alerts_answers(d->alerts, d->users);
-    kap_daemon_begin(d, KAP_PART_ON_CALL);
+    kap_alerts_set_link_store(d->alerts, d->users);
+    kap_daemon_register_part(d, KAP_PART_ON_CALL);
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
                                                         .definitions = d->definitions,
                                                         .topics = kap_alerts_topics(d->alerts),
@@ -319,14 +320,14 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
 }
 
 /* Connections need descriptors: all that the system grants, less what databases, members and handlers use. */
-static unsigned possible_connections(int64_t wanted)
+static unsigned limit_connections(int64_t wanted)
 {
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) != 0)
         return (unsigned)wanted;
     files.rlim_cur = files.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &files);
-    const int64_t most = files.rlim_max > OTHER_FILES ? (int64_t)files.rlim_max - OTHER_FILES : OTHER_FILES;
+    const int64_t most = files.rlim_max > RESERVED_FILES ? (int64_t)files.rlim_max - RESERVED_FILES : RESERVED_FILES;
     if (files.rlim_max == RLIM_INFINITY || wanted <= most)
         return (unsigned)wanted;
     kap_log(KAP_LOG_INFO, "http", "fewer connections than [http] max-connections: the limit of open files is too low",
@@ -339,7 +340,7 @@ static struct kap_records *open_records(struct kap_daemon *d)
     struct kap_records_options options = { d->identity.server_id, &kap_clock_system };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
-    kap_history_record_sets(d->history, options.sets);
+    kap_history_get_record_sets(d->history, options.sets);
     return kap_records_new(&options);
 }
 
@@ -349,7 +350,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf priorities = { 0 };
     if (http->https_enabled)
         KAP_TRY(kap_config_tls_priorities(kap_config_section(d->config, "tls"), &priorities, err));
-    kap_daemon_begin(d, KAP_PART_HTTP);
+    kap_daemon_register_part(d, KAP_PART_HTTP);
     const struct kap_httpd_options options = {
         .tls_priorities = priorities.p,
         .bind_address = http->bind_address,
@@ -358,7 +359,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .private_key_file = http->https_private_key.p,
         .log_requests = http->log_enabled,
         .omits_accepted_writes = !http->log_accepted_writes,
-        .max_connections = possible_connections(http->max_connections),
+        .max_connections = limit_connections(http->max_connections),
         .max_large_bytes = (size_t)http->max_write_bytes,
         .origins = d->origins = kap_origins_new(&(struct kap_origins_options){ .allowed = &http->allowed_origins,
                                                                                .console_url = http->console_url,
@@ -369,20 +370,20 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     d->httpd = kap_httpd_new(&options);
     d->certificates.config = d->config;
     for (int use = 0; use < KAP_CERTIFICATE_USES; use++)
-        kap_certificates_note(&d->certificates, (enum kap_certificate_use)use);
+        kap_certificates_record(&d->certificates, (enum kap_certificate_use)use);
     if (http->auth_enabled) {
         d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
         kap_auth_configure_sso(d->auth, d->config);
-        kap_auth_guard(d->auth, d->httpd);
+        kap_auth_install(d->auth, d->httpd);
     }
     const struct kap_disk_options disk = { .loop = d->loop,
                                            .clock = &kap_clock_system,
                                            .data_dir = d->data_dir,
-                                           .fails = kap_alerts_store_fails,
+                                           .is_store_failing = kap_alerts_is_store_failing,
                                            .ctx = d->alerts };
-    kap_daemon_begin(d, KAP_PART_DISK);
+    kap_daemon_register_part(d, KAP_PART_DISK);
     d->disk = kap_disk_new(&disk);
-    kap_daemon_begin(d, KAP_PART_POINT_RATE);
+    kap_daemon_register_part(d, KAP_PART_POINT_RATE);
     d->point_rate = kap_point_rate_new(d->loop, d->engine);
     d->api = (struct kap_api){
         .tasks = d->tasks,
@@ -409,7 +410,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .is_setting_up = &d->is_setting_up,
         .certificates = &d->certificates,
         .cluster = d->cluster,
-        .order = d->order,
+        .cluster_input = d->cluster_input,
         .peers = d->peers,
         .proxy = d->proxy,
         .config = d->config,
@@ -420,12 +421,12 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .default_rp = d->root->default_retention_policy,
         .clock = &kap_clock_system,
         .started_ns = kap_clock_wall(&kap_clock_system),
-        .more_stats = kap_daemon_stats,
+        .write_more_stats = kap_daemon_write_stats,
         .more_stats_ctx = d,
     };
     kap_audit_connect(d->audit, d->records, d->httpd);
-    kap_api_routes(d->httpd, &d->api);
-    kap_console_routes(d->httpd, &d->api);
+    kap_api_add_routes(d->httpd, &d->api);
+    kap_console_add_routes(d->httpd, &d->api);
     kap_proxy_attach(d->proxy, d->httpd, d->tasks);
     return KAP_OK;
 }
@@ -438,7 +439,7 @@ static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
 
 /* Left alone, malloc raises the size from which memory is mapped, and so returned, to that of the largest batch of
  * input seen; what a burst of input took would then stay with the process. */
-static void return_memory(void)
+static void set_malloc_thresholds(void)
 {
     mallopt(M_MMAP_THRESHOLD, 128 << 10);
     mallopt(M_TRIM_THRESHOLD, 256 << 10);
@@ -449,8 +450,8 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     const struct kap_inputs_options options = { .config = d->config,
                                                 .overrides = d->overrides,
                                                 .engine = d->engine,
-                                                .order = d->order,
-                                                .once = d->once,
+                                                .cluster_input = d->cluster_input,
+                                                .shared_calls = d->shared_calls,
                                                 .cluster = d->cluster,
                                                 .users = d->auth ? d->users : NULL,
                                                 .hostname = d->root->hostname,
@@ -465,13 +466,13 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
-static void keep_mails(const struct kap_daemon *d)
+static void set_mail_directory(const struct kap_daemon *d)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("mail") });
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/mail", d->data_dir);
     struct kap_handler_env env;
-    kap_topics_env(kap_alerts_topics(d->alerts), &kap_handler_smtp, &env);
-    kap_mail_keep_in(folder, &env);
+    kap_topics_get_env(kap_alerts_topics(d->alerts), &kap_handler_smtp, &env);
+    kap_mail_open_spool(folder, &env);
 }
 
 /* The tasks of a member get the points of the input log when they seek their state (cluster/transfer/transfer.h). */
@@ -480,66 +481,66 @@ static void start_tasks(struct kap_daemon *d)
     const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_peer other;
     const bool is_alone = kap_peers_list(d->peers, &other, 1) == 0;
-    kap_daemon_begin(d, KAP_PART_KILLS);
-    d->kills = kap_kills_new(&(struct kap_kills_options){ d->data_dir, d->checkpoints, d->engine, d->tasks,
+    kap_daemon_register_part(d, KAP_PART_KILLS);
+    d->kills = kap_kills_new(&(struct kap_kills_options){ d->data_dir, d->checkpoint_dir, d->engine, d->tasks,
                                                           d->input_log,
                                                           kap_crashes_ended_previous_process(d->crashes) });
     struct kap_recovery *unsaved = is_alone ? kap_input_log_plan_restart(d->input_log, task->snapshot_interval_ns, true)
                                             : NULL;
-    kap_tasks_start_from(d->tasks, unsaved);
+    kap_tasks_start_with_recovery(d->tasks, unsaved);
     kap_recovery_unref(unsaved);
     kap_kills_note_started(d->kills);
     (void)kap_engine_await_tasks(d->engine, 2 * KAP_S); /* A longer replay goes on while the server takes writes. */
 }
 
-static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
+static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
 {
-    return_memory();
-    kap_daemon_begin(d, KAP_PART_WATCHDOG);
+    set_malloc_thresholds();
+    kap_daemon_register_part(d, KAP_PART_WATCHDOG);
     KAP_TRY(kap_watchdog_new(&d->watchdog, err));
-    kap_daemon_begin(d, KAP_PART_TRIMMER);
+    kap_daemon_register_part(d, KAP_PART_TRIMMER);
     d->trimmer = kap_trimmer_new();
     KAP_TRY(open_stores(d, err));
-    kap_daemon_begin(d, KAP_PART_RECORDS);
+    kap_daemon_register_part(d, KAP_PART_RECORDS);
     d->records = open_records(d);
     KAP_TRY(open_cluster(d, err));
     KAP_TRY(open_engine(d, err));
-    KAP_TRY(kap_kafka_inputs_announce(d->config, d->engine, err));
+    KAP_TRY(kap_kafka_inputs_prepare(d->config, d->engine, err));
     KAP_TRY(open_transfers(d, err));
     KAP_TRY(open_tasks(d, err));
     KAP_TRY(open_definitions(d, err));
-    kap_daemon_begin(d, KAP_PART_SIGNALS);
+    kap_daemon_register_part(d, KAP_PART_SIGNALS);
     kap_daemon_watch_signals(d); /* who sees the server answer may send one; the loop takes it when all is there */
     KAP_TRY(open_http(d, err));
-    kap_alerts_recall(d->alerts, d->tasks);
+    kap_alerts_set_tasks(d->alerts, d->tasks);
     kap_alerts_set_scripts(d->alerts, d->tasks);
     if (!kap_is_shadow())
-        keep_mails(d);
-    kap_daemon_begin(d, KAP_PART_LOCATOR);
-    kap_history_locate(d->history, d->engine);
+        set_mail_directory(d);
+    kap_daemon_register_part(d, KAP_PART_LOCATOR);
+    kap_history_set_locator_engine(d->history, d->engine);
     start_tasks(d); /* before the server answers: what it takes in then is for them */
-    kap_transfer_hold(d->state_transfer);
-    KAP_TRY(kap_cluster_input_start(d->order, d->state_transfer, err));
+    kap_transfer_buffer_input(d->state_transfer);
+    KAP_TRY(kap_cluster_input_start(d->cluster_input, d->state_transfer, err));
     if (kap_httpd_start(d->httpd, err) != KAP_OK)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
-    kap_daemon_begin(d, KAP_PART_RECORD_COPIES);
+    kap_daemon_register_part(d, KAP_PART_RECORD_COPIES);
     kap_records_start(d->records, d->peers);
-    kap_daemon_begin(d, KAP_PART_STATS);
+    kap_daemon_register_part(d, KAP_PART_STATS);
     KAP_TRY(start_stats(d, err));
-    kap_daemon_begin(d, KAP_PART_MONITOR);
+    kap_daemon_register_part(d, KAP_PART_MONITOR);
     d->monitor = kap_monitor_new(&d->api);
     kap_monitor_start(d->monitor);
-    kap_daemon_begin(d, KAP_PART_HEARTBEAT);
-    KAP_TRY(kap_heartbeat_new(&d->api, d->once, &d->heartbeat, err));
+    kap_daemon_register_part(d, KAP_PART_HEARTBEAT);
+    KAP_TRY(kap_heartbeat_new(&d->api, d->shared_calls, &d->heartbeat, err));
     KAP_TRY(kap_transfer_start(d->state_transfer, err));
-    kap_daemon_begin(d, KAP_PART_INPUTS);
+    kap_daemon_register_part(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));
-    kap_daemon_set_up(d);
+    kap_daemon_start_setup(d);
     kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),
             kap_kv_s("server_id", d->identity.server_id), kap_kv_i("http_port", kap_httpd_port(d->httpd)));
-    kap_notify("READY=1");
+    kap_systemd_notify("READY=1");
     return KAP_OK;
 }
 
@@ -548,15 +549,15 @@ static void close_all(struct kap_daemon *d)
     kap_daemon_end_parts(d);
     kap_daemon_stop_end(d);
     kap_loop_free(d->loop);
-    if (d->identity_open)
+    if (d->is_identity_open)
         kap_identity_close(&d->identity);
-    kap_free(d->checkpoints);
+    kap_free(d->checkpoint_dir);
     kap_free(d->data_dir);
 }
 
 /* Until the identity is closed. */
-static enum kap_status lock_folder(const struct kap_config *config, const char **ret_dir, struct kap_identity *ret,
-                                   struct kap_error *err)
+static enum kap_status lock_data_dir(const struct kap_config *config, const char **ret_dir, struct kap_identity *ret,
+                                     struct kap_error *err)
 {
     const struct kap_config_root *root = kap_config_section(config, "");
     *ret_dir = root->data_dir.n ? root->data_dir.p : DATA_DIR_DEFAULT;
@@ -568,7 +569,7 @@ enum kap_status kap_daemon_restore(const struct kap_config *config, const char *
 {
     struct kap_identity identity;
     const char *data_dir;
-    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
+    KAP_TRY(lock_data_dir(config, &data_dir, &identity, err));
     const enum kap_status st = kap_restore(data_dir, backup, ret_kept, err);
     kap_identity_close(&identity);
     return st;
@@ -578,8 +579,8 @@ enum kap_status kap_daemon_import(const struct kap_config *config, const char *f
 {
     struct kap_identity identity;
     const char *data_dir;
-    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
-    const enum kap_status st = kap_import_ask(config, data_dir, file, err);
+    KAP_TRY(lock_data_dir(config, &data_dir, &identity, err));
+    const enum kap_status st = kap_import_request(config, data_dir, file, err);
     kap_identity_close(&identity);
     return st;
 }
@@ -588,14 +589,14 @@ enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct k
 {
     struct kap_identity identity;
     const char *data_dir;
-    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
+    KAP_TRY(lock_data_dir(config, &data_dir, &identity, err));
     const enum kap_status st = kap_cluster_accept_loss(data_dir, err);
     kap_identity_close(&identity);
     return st;
 }
 
 /* What this server must not do, whatever is defined. */
-static enum kap_status apply_limits(const struct kap_config *config, struct kap_error *err)
+static enum kap_status apply_restrictions(const struct kap_config *config, struct kap_error *err)
 {
     const struct kap_config_root *root = kap_config_section(config, "");
     for (size_t i = 0; i < root->disable_handlers.n; i++) {
@@ -613,12 +614,12 @@ static enum kap_status apply_limits(const struct kap_config *config, struct kap_
     return KAP_OK;
 }
 
-enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn again, void *ctx,
+enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn reload_fn, void *ctx,
                                struct kap_error *err)
 {
-    struct kap_daemon d = { .config = config, .again = again, .again_ctx = ctx };
-    KAP_TRY(apply_limits(config, err));
-    const enum kap_status status = start(&d, err);
+    struct kap_daemon d = { .config = config, .reload_fn = reload_fn, .reload_ctx = ctx };
+    KAP_TRY(apply_restrictions(config, err));
+    const enum kap_status status = start_server(&d, err);
     if (status == KAP_OK) {
         kap_watchdog_run_loop(d.watchdog, d.loop);
         kap_daemon_stop_join(&d);
@@ -626,7 +627,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     close_all(&d);
     if (status == KAP_OK)
         kap_log(KAP_LOG_INFO, "run", "server shutdown completed");
-    if (d.is_stuck) /* the start of a task is still running, and uses data that exit() would free */
+    if (d.has_stuck_task) /* the start of a task is still running, and uses data that exit() would free */
         _exit(status == KAP_OK ? 0 : 1);
     return status;
 }

@@ -21,7 +21,7 @@ enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct k
 /* At SIGHUP: reads the configuration again, and opens the log file anew. Owned. */
 typedef enum kap_status (*kap_daemon_reload_fn)(void *ctx, struct kap_config **ret, struct kap_error *err);
 /* The configuration is borrowed until it returns. Failures name what could not be opened. */
-enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn again, void *ctx,
+enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn reload_fn, void *ctx,
                                struct kap_error *err);
 /* Afterwards: whether the program is to be executed again, as the server has stopped only to take a new identity. */
 bool kap_daemon_wants_restart(void);

@@ -108,18 +108,18 @@ enum kap_part {
 
 struct kap_daemon {
     const struct kap_config *config;
-    kap_daemon_reload_fn again;
-    void *again_ctx;
+    kap_daemon_reload_fn reload_fn;
+    void *reload_ctx;
     const struct kap_config_root *root;
-    char *data_dir, *checkpoints;
+    char *data_dir, *checkpoint_dir;
     struct kap_loop *loop;
     struct kap_identity identity;
-    bool identity_open;
+    bool is_identity_open;
     bool has_lost_identity; /* see struct kap_cluster_options */
     struct kap_watchdog *watchdog;
     struct kap_crashes *crashes;
     struct kap_kills *kills;
-    struct kap_import *takeover;
+    struct kap_import *import;
     struct kap_history *history;
     struct kap_changes *changes;
     struct kap_point_rate *point_rate;
@@ -132,9 +132,9 @@ struct kap_daemon {
     struct kap_overrides *overrides;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
-    struct kap_shared_calls *once;
+    struct kap_shared_calls *shared_calls;
     struct kap_transfer *state_transfer;
-    struct kap_cluster_input *order;
+    struct kap_cluster_input *cluster_input;
     struct kap_proxy *proxy;
     struct kap_outputs *outputs;
     struct kap_influxdb *influxdb;
@@ -151,8 +151,8 @@ struct kap_daemon {
     struct kap_oncall *oncall;
     struct kap_users *users;
     struct kap_auth *auth;
-    struct kap_timer loader;
-    struct kap_timer sideloader;
+    struct kap_timer setup_timer;
+    struct kap_timer sideload_timer;
     _Atomic bool has_loaded; /* since it began to work in its cluster */
     struct kap_stats_service *stats;
     struct kap_monitor *monitor;
@@ -169,9 +169,9 @@ struct kap_daemon {
     struct kap_deadman deadman;
     uv_signal_t signals[3];
     size_t nsignals;
-    bool is_stuck; /* the start of a task is still busy at the end */
-    bool stopping;
-    int64_t stopping_ns; /* since then */
+    bool has_stuck_task; /* the start of a task is still busy at the end */
+    bool is_stopping;
+    int64_t stop_began_ns; /* since then */
     struct kap_daemon_stop stop;
     enum kap_part parts[KAP_PARTS]; /* in the order of their start */
     size_t nparts;
@@ -179,27 +179,27 @@ struct kap_daemon {
 
 /* Notes that the part starts now, so that it ends before all earlier ones, also if its start fails. A part that is
  * connected to a later one begins again, which moves it behind that one. */
-void kap_daemon_begin(struct kap_daemon *d, enum kap_part part);
+void kap_daemon_register_part(struct kap_daemon *d, enum kap_part part);
 void kap_daemon_end_parts(struct kap_daemon *d); /* after the loop has ended, or instead of running it */
 struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
-void kap_daemon_transfer_links(struct kap_daemon *d, struct kap_transfer_options *ret);
-void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
-/* For kap_overrides_options.changed and kap_api.more_stats. */
+void kap_daemon_wire_transfer(struct kap_daemon *d, struct kap_transfer_options *ret);
+void kap_daemon_wire_tasks(struct kap_daemon *d, struct kap_tasks_options *ret);
+/* For kap_overrides_options.changed and kap_api.write_more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d);
 /* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
-void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
+void kap_daemon_write_stats(void *ctx, struct kap_stat_writer *w);
 /* daemon_setup.c; the second is for kap_cluster_io.began_work. */
-void kap_daemon_set_up(struct kap_daemon *d);
-void kap_daemon_began_work(void *ctx);
+void kap_daemon_start_setup(struct kap_daemon *d);
+void kap_daemon_on_ready(void *ctx);
 void kap_daemon_watch_signals(struct kap_daemon *d);
 void kap_daemon_restart(void *daemon); /* on the loop; see kap_daemon_wants_restart() */
 /* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
 void kap_daemon_stop_begin(struct kap_daemon *d);
 void kap_daemon_stop_join(struct kap_daemon *d); /* after the loop has ended */
 /* Names what the stop waits for next. Does not return when the stop was abandoned. */
-void kap_daemon_stop_step(struct kap_daemon *d, const char *what);
+void kap_daemon_note_stop_step(struct kap_daemon *d, const char *what);
 void kap_daemon_stop_end(struct kap_daemon *d); /* nothing is left that could hang */
 
 #endif

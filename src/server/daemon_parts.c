@@ -8,7 +8,7 @@
 
 #include "alerts/handlers/mqtt_clients.h"
 
-void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
+void kap_daemon_register_part(struct kap_daemon *d, enum kap_part part)
 {
     size_t kept = 0;
     for (size_t i = 0; i < d->nparts; i++)
@@ -20,8 +20,8 @@ void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
 
 static void stop_http(struct kap_daemon *d)
 {
-    kap_cluster_input_refuse(
-        d->order); /* After a start that has failed, the loop would never answer the writes that wait. */
+    kap_cluster_input_refuse_writes(
+        d->cluster_input); /* After a start that has failed, the loop would never answer the writes that wait. */
     kap_httpd_free(d->httpd);
     kap_auth_free(d->auth);
     kap_origins_free(d->origins);
@@ -29,24 +29,24 @@ static void stop_http(struct kap_daemon *d)
 
 static void stop_tasks(struct kap_daemon *d)
 {
-    kap_daemon_stop_step(d, "starts of tasks and batch queries");
+    kap_daemon_note_stop_step(d, "starts of tasks and batch queries");
     kap_alerts_set_scripts(d->alerts, NULL);
-    d->is_stuck = !kap_tasks_free(d->tasks);
-    if (d->is_stuck)
+    d->has_stuck_task = !kap_tasks_free(d->tasks);
+    if (d->has_stuck_task)
         kap_engine_abandon_opening(d->engine);
 }
 
 static void stop_engine(struct kap_daemon *d)
 {
-    kap_influxdb_on_room(d->influxdb, NULL, NULL);
-    kap_daemon_stop_step(d, "workers and UDFs");
+    kap_influxdb_on_capacity(d->influxdb, NULL, NULL);
+    kap_daemon_note_stop_step(d, "workers and UDFs");
     kap_engine_free(d->engine);
 }
 
 static void stop_influxdb(struct kap_daemon *d)
 {
     atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);
-    kap_daemon_stop_step(d, "the queues of InfluxDB");
+    kap_daemon_note_stop_step(d, "the queues of InfluxDB");
     kap_influxdb_free(d->influxdb);
 }
 
@@ -62,15 +62,15 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_STATS: kap_stats_service_free(d->stats); break;
     case KAP_PART_RECORD_COPIES: kap_records_stop(d->records); break;
     case KAP_PART_KILLS: kap_kills_free(d->kills); break;
-    case KAP_PART_LOCATOR: kap_history_locate(d->history, NULL); break;
+    case KAP_PART_LOCATOR: kap_history_set_locator_engine(d->history, NULL); break;
     case KAP_PART_HTTP: stop_http(d); break;
     case KAP_PART_ON_CALL: kap_oncall_stop(d->oncall); break;
     case KAP_PART_USERS:
-        kap_alerts_answers(d->alerts, NULL);
+        kap_alerts_set_link_store(d->alerts, NULL);
         kap_users_free(d->users);
         break;
     case KAP_PART_SILENCES:
-        kap_alerts_store_silences(d->alerts, NULL);
+        kap_alerts_set_silence_store(d->alerts, NULL);
         kap_stored_silences_free(d->silences);
         kap_definitions_unregister(d->definitions, KAP_DEFINITION_INHIBITION);
         break;
@@ -78,7 +78,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;
     case KAP_PART_TRANSFERS:
         kap_transfer_stop(d->state_transfer);
-        kap_cluster_input_stop(d->order);
+        kap_cluster_input_stop(d->cluster_input);
         break;
     case KAP_PART_TASKS: stop_tasks(d); break;
     case KAP_PART_STATE_TRANSFER: kap_transfer_free(d->state_transfer); break;
@@ -101,11 +101,11 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
         for (size_t i = 0; i < d->nsignals; i++)
             uv_close((uv_handle_t *)&d->signals[i], NULL);
         break;
-    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_close(d->order); break;
+    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_close(d->cluster_input); break;
     case KAP_PART_ALERTS: kap_alerts_close(d->alerts); break;
     case KAP_PART_CRASH_REPORTS: kap_crashes_close(d->crashes); break;
     case KAP_PART_CLUSTER:
-        kap_daemon_stop_step(d, "connections and name lookups");
+        kap_daemon_note_stop_step(d, "connections and name lookups");
         kap_cluster_close(d->cluster);
         break;
     default: break;
@@ -119,8 +119,8 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_DISK: kap_disk_free(d->disk); break;
     case KAP_PART_ON_CALL: kap_oncall_free(d->oncall); break;
     case KAP_PART_PROXY: kap_proxy_free(d->proxy); break;
-    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_free(d->order); break;
-    case KAP_PART_SHARED_CALLS: kap_shared_calls_free(d->once); break;
+    case KAP_PART_CLUSTER_INPUT: kap_cluster_input_free(d->cluster_input); break;
+    case KAP_PART_SHARED_CALLS: kap_shared_calls_free(d->shared_calls); break;
     case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
     case KAP_PART_ALERTS:
         kap_alerts_free(d->alerts);
@@ -137,7 +137,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
         kap_history_free(d->history);
         kap_changes_free(d->changes);
         break;
-    case KAP_PART_IMPORT: kap_import_free(d->takeover); break;
+    case KAP_PART_IMPORT: kap_import_free(d->import); break;
     case KAP_PART_CRASHES: kap_crashes_free(d->crashes); break;
     case KAP_PART_TRIMMER: kap_trimmer_free(d->trimmer); break;
     case KAP_PART_WATCHDOG: kap_watchdog_free(d->watchdog); break;
@@ -145,9 +145,10 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     }
 }
 
-static void in_reverse(struct kap_daemon *d, const char *step, void (*fn)(struct kap_daemon *d, enum kap_part part))
+static void visit_parts_in_reverse(struct kap_daemon *d, const char *step,
+                                   void (*fn)(struct kap_daemon *d, enum kap_part part))
 {
-    kap_daemon_stop_step(d, step);
+    kap_daemon_note_stop_step(d, step);
     for (size_t i = d->nparts; i > 0; i--)
         fn(d, d->parts[i - 1]);
 }
@@ -156,9 +157,9 @@ void kap_daemon_end_parts(struct kap_daemon *d)
 {
     if (d->loop)
         kap_loop_refuse_calls(d->loop);
-    in_reverse(d, "inputs and calendars", stop_part);
-    in_reverse(d, "alert handlers", close_part);
+    visit_parts_in_reverse(d, "inputs and calendars", stop_part);
+    visit_parts_in_reverse(d, "alert handlers", close_part);
     if (d->loop)
         kap_loop_drain(d->loop);
-    in_reverse(d, "the catalog, the history and the audit", free_part);
+    visit_parts_in_reverse(d, "the catalog, the history and the audit", free_part);
 }

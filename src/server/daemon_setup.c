@@ -42,22 +42,22 @@ static size_t load_directory(const struct kap_load_options *options)
 }
 
 /* On a timer, because defining something waits for the loop: at the start, and after each SIGHUP. */
-static int64_t run(void *ctx)
+static int64_t run_setup(void *ctx)
 {
     struct kap_daemon *d = ctx;
     if (kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS)
-        return KAP_TIMER_IDLE; /* until kap_daemon_began_work() */
+        return KAP_TIMER_IDLE; /* until kap_daemon_on_ready() */
     const bool is_start = !atomic_exchange(&d->has_loaded, true);
     const struct kap_config_load *load = kap_config_section(d->config, "load");
-    KAP_AUTO_FREE char *memory = kap_asprintf("%s/load.json", d->data_dir);
+    KAP_AUTO_FREE char *state_file = kap_asprintf("%s/load.json", d->data_dir);
     const struct kap_load_options options = {
         .definitions = d->definitions,
         .dir = load->dir.p,
-        .memory = memory,
+        .manifest_path = state_file,
         /* Members restart and are replaced as a matter of course, which must not undo what an operator has done. */
         .keeps_disabled = is_start && kap_cluster_is_initialized(d->cluster),
     };
-    kap_tasks_catch_up(d->tasks);
+    kap_tasks_await_changes(d->tasks);
     if (is_start)
         kap_first_admin_make(d->config, d->users);
     if (load->enabled)
@@ -70,22 +70,22 @@ static int64_t run(void *ctx)
 static int64_t reload_sideloads(void *daemon)
 {
     struct kap_error err;
-    if (kap_cluster_input_reload_sideloads(((struct kap_daemon *)daemon)->order, &err) != KAP_OK)
+    if (kap_cluster_input_reload_sideloads(((struct kap_daemon *)daemon)->cluster_input, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "run", "the sources of sideload were not all reloaded", kap_kv_s("err", err.msg));
     return KAP_TIMER_IDLE;
 }
 
-void kap_daemon_set_up(struct kap_daemon *d)
+void kap_daemon_start_setup(struct kap_daemon *d)
 {
-    kap_timer_start(&d->loader, "loader", run, d, 0);
-    kap_timer_start(&d->sideloader, "sideload", reload_sideloads, d, KAP_TIMER_IDLE);
+    kap_timer_start(&d->setup_timer, "loader", run_setup, d, 0);
+    kap_timer_start(&d->sideload_timer, "sideload", reload_sideloads, d, KAP_TIMER_IDLE);
 }
 
-void kap_daemon_began_work(void *ctx)
+void kap_daemon_on_ready(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    if (d->stopping)
+    if (d->is_stopping)
         return;
     d->has_loaded = false;
-    kap_timer_within(&d->loader, 0);
+    kap_timer_within(&d->setup_timer, 0);
 }

@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 /* A signal may come to the process and to its group, as `timeout` sends it. */
-#define TWICE_NS INT64_C(1000000000)
+#define DUPLICATE_SIGNAL_NS INT64_C(1000000000)
 
 static bool wants_restart;
 
 /* A key that a running server does not apply. */
-static void add_difference(void *ctx, const char *section, const char *key)
+static void add_restart_key(void *ctx, const char *section, const char *key)
 {
     struct kap_buf *out = ctx;
     if (strcmp(section, "logging") != 0 && !(strcmp(section, "http") == 0 && strcmp(key, "shared-secret") == 0))
@@ -20,66 +20,67 @@ static void add_difference(void *ctx, const char *section, const char *key)
 static void reload_certificates(struct kap_daemon *d)
 {
     struct kap_error err;
-    if (kap_httpd_renew(d->httpd, &err) == KAP_OK)
-        kap_certificates_note(&d->certificates, KAP_CERTIFICATE_HTTPS);
+    if (kap_httpd_reload_certificate(d->httpd, &err) == KAP_OK)
+        kap_certificates_record(&d->certificates, KAP_CERTIFICATE_HTTPS);
     else
         kap_log(KAP_LOG_ERROR, "http", "keeping the previous certificate", kap_kv_s("err", err.msg));
     if (kap_cluster_renew_certificate(d->cluster, &err) != KAP_OK) {
         kap_log(KAP_LOG_ERROR, "rpc", "keeping the previous certificate", kap_kv_s("err", err.msg));
         return;
     }
-    kap_certificates_note(&d->certificates, KAP_CERTIFICATE_RPC);
-    kap_certificates_note(&d->certificates, KAP_CERTIFICATE_RPC_CA);
+    kap_certificates_record(&d->certificates, KAP_CERTIFICATE_RPC);
+    kap_certificates_record(&d->certificates, KAP_CERTIFICATE_RPC_CA);
 }
 
 static void reload_config(struct kap_daemon *d)
 {
     struct kap_config *fresh;
     struct kap_error err;
-    if (d->again(d->again_ctx, &fresh, &err) != KAP_OK) {
+    if (d->reload_fn(d->reload_ctx, &fresh, &err) != KAP_OK) {
         kap_log(KAP_LOG_ERROR, "run", "invalid configuration: nothing was changed", kap_kv_s("err", err.msg));
         return;
     }
-    KAP_AUTO_BUF struct kap_buf waits = { 0 };
-    kap_config_differences(d->config, fresh, add_difference, &waits);
+    KAP_AUTO_BUF struct kap_buf restart_keys = { 0 };
+    kap_config_each_difference(d->config, fresh, add_restart_key, &restart_keys);
     if (kap_overrides_rebase(d->overrides, fresh, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "run", "the configuration could not be applied", kap_kv_s("err", err.msg));
     if (d->auth)
-        kap_auth_secret(d->auth, &((const struct kap_config_http *)kap_config_section(fresh, "http"))->shared_secret);
+        kap_auth_set_secret(d->auth,
+                            &((const struct kap_config_http *)kap_config_section(fresh, "http"))->shared_secret);
     reload_certificates(d);
-    if (waits.n)
-        kap_log(KAP_LOG_WARN, "run", "some configuration changes need a restart", kap_kv_s("keys", waits.p));
+    if (restart_keys.n)
+        kap_log(KAP_LOG_WARN, "run", "some configuration changes need a restart", kap_kv_s("keys", restart_keys.p));
 }
 
-static void reload(struct kap_daemon *d)
+static void handle_sighup(struct kap_daemon *d)
 {
-    if (d->stopping)
+    if (d->is_stopping)
         return;
     kap_log(KAP_LOG_INFO, "run",
             "SIGHUP received: reading the configuration, certificates, the load directory and files of sideload again");
     reload_config(d);
-    kap_timer_within(&d->sideloader, 0);
-    kap_timer_within(&d->loader, 0);
+    kap_timer_within(&d->sideload_timer, 0);
+    kap_timer_within(&d->setup_timer, 0);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)
 {
     struct kap_daemon *d = handle->data;
     if (signum == SIGHUP) {
-        reload(d);
+        handle_sighup(d);
         return;
     }
     wants_restart = false;
-    if (d->stopping && kap_clock_mono(&kap_clock_system) - d->stopping_ns < TWICE_NS)
+    if (d->is_stopping && kap_clock_mono(&kap_clock_system) - d->stop_began_ns < DUPLICATE_SIGNAL_NS)
         return;
-    if (d->stopping) {
+    if (d->is_stopping) {
         kap_log(KAP_LOG_WARN, "run", "second signal received, stopping at once");
         _exit(1);
     }
-    d->stopping = true;
-    d->stopping_ns = kap_clock_mono(&kap_clock_system);
+    d->is_stopping = true;
+    d->stop_began_ns = kap_clock_mono(&kap_clock_system);
     kap_log(KAP_LOG_INFO, "run", "signal received, initializing clean shutdown...");
-    kap_notify("STOPPING=1");
+    kap_systemd_notify("STOPPING=1");
     kap_daemon_stop_begin(d);
 }
 
@@ -87,10 +88,10 @@ static void on_signal(uv_signal_t *handle, int signum)
 void kap_daemon_restart(void *daemon)
 {
     struct kap_daemon *d = daemon;
-    if (d->stopping)
+    if (d->is_stopping)
         return;
-    d->stopping = wants_restart = true;
-    d->stopping_ns = kap_clock_mono(&kap_clock_system);
+    d->is_stopping = wants_restart = true;
+    d->stop_began_ns = kap_clock_mono(&kap_clock_system);
     kap_daemon_stop_begin(d);
 }
 

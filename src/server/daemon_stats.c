@@ -3,7 +3,7 @@
 
 #include "api/v1/problems.h"
 
-static void batch_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
+static void write_batch_and_influxdb_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
 {
     const struct kap_batches_stats b = kap_batches_stats(d->batches);
     const struct kap_influxdb_stats i = kap_influxdb_stats(d->influxdb);
@@ -22,26 +22,26 @@ static void batch_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
     kap_stat(w, KAP_STAT_GAUGE, "points_waiting", i.waiting);
     kap_stat(w, KAP_STAT_GAUGE, "bytes_waiting", (int64_t)i.waiting_bytes);
     kap_stat_end(w);
-    kap_daemon_influxdb_stats(d->influxdb, w);
+    kap_daemon_write_queue_stats(d->influxdb, w);
 }
 
-void kap_daemon_stats(void *ctx, struct kap_stat_writer *w)
+void kap_daemon_write_stats(void *ctx, struct kap_stat_writer *w)
 {
     struct kap_daemon *d = ctx;
     kap_cluster_stats(d->cluster, w);
     kap_transfer_write_stats(d->state_transfer, w);
-    kap_cluster_input_stats(d->order, w);
-    kap_alerts_stats(d->alerts, w);
-    kap_daemon_input_log_stats(d->input_log, w);
+    kap_cluster_input_write_stats(d->cluster_input, w);
+    kap_alerts_write_stats(d->alerts, w);
+    kap_daemon_write_input_log_stats(d->input_log, w);
     kap_disk_stats(d->disk, w);
     kap_certificates_stats(&d->certificates, w);
     kap_problems_write_stats(w);
-    kap_heartbeat_stats(d->heartbeat, w);
+    kap_heartbeat_write_stats(d->heartbeat, w);
     kap_stat_begin(w, "load", NULL);
     kap_stat(w, KAP_STAT_COUNTER, "errors", (int64_t)d->load_errors);
     kap_stat_end(w);
-    batch_stats(d, w);
+    write_batch_and_influxdb_stats(d, w);
     struct kap_inputs *in = atomic_load(&d->inputs);
     if (in)
-        kap_inputs_stats(in, w);
+        kap_inputs_write_stats(in, w);
 }

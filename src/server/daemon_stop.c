@@ -1,7 +1,7 @@
 /* The stop of the server: input first, then tasks, then what they left behind. It ends within 45 s, whatever other
  * programs do. A timer watches two deadlines:
  *
- *  1. After PATIENCE_NS all waits for endpoints, members and functions fail (base/stopping.h). The stop then continues in
+ *  1. After CANCEL_WAITS_NS all waits for endpoints, members and functions fail (base/stopping.h). The stop then continues in
  *     its normal order.
  *  2. After ABANDON_NS it hangs in something that cannot be cancelled, such as a file system. Its remaining steps are
  *     not taken, so nothing more is freed. Checkpoints, outbox and queues are stored beside it, and the process exits. */
@@ -18,7 +18,7 @@
 #define LEAVE_NS (5 * KAP_S) /* for others to take what runs here */
 #define DRAIN_NS (2 * KAP_S) /* for attempts in progress; the others are informed of the results */
 /* Since the signal. */
-#define PATIENCE_NS (20 * KAP_S)
+#define CANCEL_WAITS_NS (20 * KAP_S)
 #define ABANDON_NS (35 * KAP_S)
 #define CHECKPOINTS_UNTIL_NS (39 * KAP_S)
 #define EXIT_NS (43 * KAP_S)
@@ -26,10 +26,10 @@ enum { ALARM_S = 44 }; /* The kernel ends the process even if the log blocks. */
 
 static int64_t elapsed_ns(const struct kap_daemon *d)
 {
-    return kap_clock_mono(&kap_clock_system) - d->stopping_ns;
+    return kap_clock_mono(&kap_clock_system) - d->stop_began_ns;
 }
 
-void kap_daemon_stop_step(struct kap_daemon *d, const char *what)
+void kap_daemon_note_stop_step(struct kap_daemon *d, const char *what)
 {
     atomic_store(&d->stop.step, what);
     while (atomic_load(&d->stop.is_abandoned))
@@ -45,43 +45,43 @@ static void stop_loop(void *ctx)
     kap_loop_stop(d->loop);
 }
 
-static void leave(void *ctx)
+static void leave_cluster(void *ctx)
 {
     struct kap_daemon *d = ctx;
     atomic_store(&d->stop.step, "gossip");
     kap_cluster_leave(d->cluster, stop_loop, d);
 }
 
-static void drain(void *ctx)
+static void drain_deliveries(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    kap_alerts_drain(d->alerts, DRAIN_NS, leave, d);
+    kap_alerts_drain(d->alerts, DRAIN_NS, leave_cluster, d);
 }
 
 static void stop_input(struct kap_daemon *d)
 {
     const struct kap_config_http *http = kap_config_section(d->config, "http");
-    kap_daemon_stop_step(d, "other members to take the tasks");
+    kap_daemon_note_stop_step(d, "other members to take the tasks");
     kap_transfer_leave(d->state_transfer, LEAVE_NS);
-    kap_daemon_stop_step(d, "requests of other members");
+    kap_daemon_note_stop_step(d, "requests of other members");
     kap_proxy_stop(d->proxy);
-    kap_daemon_stop_step(d, "listeners, scrapers and subscriptions");
+    kap_daemon_note_stop_step(d, "listeners, scrapers and subscriptions");
     kap_inputs_stop(atomic_load(&d->inputs));
-    kap_daemon_stop_step(d, "HTTP requests");
-    kap_httpd_stop(d->httpd, KAP_MIN(http->shutdown_timeout_ns, KAP_MAX(PATIENCE_NS - elapsed_ns(d), 0)));
-    kap_daemon_stop_step(d, "the [load] directory");
-    kap_timer_stop(&d->loader);
-    kap_timer_stop(&d->sideloader);
-    kap_daemon_stop_step(d, "statistics and heartbeat");
+    kap_daemon_note_stop_step(d, "HTTP requests");
+    kap_httpd_stop(d->httpd, KAP_MIN(http->shutdown_timeout_ns, KAP_MAX(CANCEL_WAITS_NS - elapsed_ns(d), 0)));
+    kap_daemon_note_stop_step(d, "the [load] directory");
+    kap_timer_stop(&d->setup_timer);
+    kap_timer_stop(&d->sideload_timer);
+    kap_daemon_note_stop_step(d, "statistics and heartbeat");
     kap_stats_service_free(KAP_STEAL(d->stats));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
     kap_monitor_free(KAP_STEAL(d->monitor));
-    kap_alerts_store_silences(d->alerts, NULL);
-    kap_daemon_stop_step(d, "recordings and replays");
+    kap_alerts_set_silence_store(d->alerts, NULL);
+    kap_daemon_note_stop_step(d, "recordings and replays");
     kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */
-    kap_daemon_stop_step(d, "state transfers and the input of the cluster");
+    kap_daemon_note_stop_step(d, "state transfers and the input of the cluster");
     kap_transfer_stop(d->state_transfer);
-    kap_cluster_input_stop(d->order);
+    kap_cluster_input_stop(d->cluster_input);
 }
 
 /* Not on the loop: what it waits for may need the loop. */
@@ -89,30 +89,30 @@ static int64_t stop_in_order(void *arg)
 {
     struct kap_daemon *d = arg;
     stop_input(d);
-    kap_daemon_stop_step(d, "tasks and their checkpoints");
+    kap_daemon_note_stop_step(d, "tasks and their checkpoints");
     kap_batches_halt(d->batches);
     if (kap_tasks_stop(d->tasks) && d->input_log)
         kap_input_log_note_stop(d->input_log);
     kap_standby_service_stop(d->services.standby);
-    kap_transfer_keep(d->state_transfer);
+    kap_transfer_record_stop(d->state_transfer);
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
-    kap_daemon_stop_step(d, "changes of tasks and copies of checkpoints");
+    kap_daemon_note_stop_step(d, "changes of tasks and copies of checkpoints");
     kap_tasks_end(d->tasks);
-    kap_daemon_stop_step(d, "requests of tasks");
+    kap_daemon_note_stop_step(d, "requests of tasks");
     kap_jobs_await_threads();
-    kap_daemon_stop_step(d, "the audit and calls of other members");
+    kap_daemon_note_stop_step(d, "the audit and calls of other members");
     kap_records_stop(d->records);
     kap_peers_stop(d->peers);
-    kap_transfer_end_giving(d->state_transfer);
-    kap_daemon_stop_step(d, "deliveries in progress");
-    kap_loop_post(d->loop, drain, d);
+    kap_transfer_end_sending(d->state_transfer);
+    kap_daemon_note_stop_step(d, "deliveries in progress");
+    kap_loop_post(d->loop, drain_deliveries, d);
     return KAP_TIMER_IDLE;
 }
 
 void kap_daemon_stop_join(struct kap_daemon *d)
 {
     kap_timer_stop(&d->stop.steps);
-    kap_daemon_stop_step(d, "the outbox");
+    kap_daemon_note_stop_step(d, "the outbox");
     kap_alerts_flush(d->alerts);
     atomic_store(&d->stop.stage, KAP_STOP_OUTBOX_STORED);
 }
@@ -122,7 +122,7 @@ void kap_daemon_stop_join(struct kap_daemon *d)
 static void rescue_checkpoints(void *arg)
 {
     struct kap_daemon *d = arg;
-    kap_tasks_rescue(d->tasks, atomic_fetch_add(&d->stop.next_worker, 1));
+    kap_tasks_rescue_checkpoints(d->tasks, atomic_fetch_add(&d->stop.next_worker, 1));
     atomic_fetch_sub(&d->stop.rescuers, 1);
 }
 
@@ -148,7 +148,7 @@ static void rescue_queues(void *arg)
 }
 
 /* Each part has its own thread, as it may hang for the same reason as the stop. */
-static void rescue(struct kap_daemon *d, kap_job_fn fn)
+static void start_rescue(struct kap_daemon *d, kap_job_fn fn)
 {
     atomic_fetch_add(&d->stop.rescuers, 1);
     (void)kap_run_in_background("rescue", fn, d);
@@ -161,7 +161,7 @@ static bool await_rescuers(const struct kap_daemon *d, int64_t until_ns)
     return atomic_load(&d->stop.rescuers) == 0;
 }
 
-static _Noreturn void abandon(struct kap_daemon *d)
+static _Noreturn void abandon_stop(struct kap_daemon *d)
 {
     atomic_store(&d->stop.is_abandoned, true);
     const enum kap_stop_stage stage = atomic_load(&d->stop.stage);
@@ -170,13 +170,13 @@ static _Noreturn void abandon(struct kap_daemon *d)
         struct kap_engine_stats engine;
         kap_engine_stats(d->engine, &engine);
         for (unsigned i = 0; i < engine.workers; i++)
-            rescue(d, rescue_checkpoints);
+            start_rescue(d, rescue_checkpoints);
         (void)await_rescuers(d, CHECKPOINTS_UNTIL_NS);
     }
     if (stage < KAP_STOP_OUTBOX_STORED)
-        rescue(d, rescue_outbox);
+        start_rescue(d, rescue_outbox);
     if (stage < KAP_STOP_QUEUES_CLOSE)
-        rescue(d, rescue_queues);
+        start_rescue(d, rescue_queues);
     kap_log(KAP_LOG_ERROR, "run",
             await_rescuers(d, EXIT_NS) ? "the stop hangs: exiting; checkpoints, outbox and queues are stored"
                                        : "the stop hangs: exiting; the latest state could not be stored completely",
@@ -192,7 +192,7 @@ static void on_overdue(void *ctx)
     if (atomic_load(&d->stop.stage) >= KAP_STOP_OUTBOX_STORED) /* The loop has ended, and parts are being freed. */
         return;
     kap_udfs_shorten_timeouts(d->udfs);
-    kap_cluster_input_refuse(d->order);
+    kap_cluster_input_refuse_writes(d->cluster_input);
     kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
 }
 
@@ -200,7 +200,7 @@ static int64_t on_deadline(void *ctx)
 {
     struct kap_daemon *d = ctx;
     if (kap_stop_is_overdue())
-        abandon(d);
+        abandon_stop(d);
     const char *step = atomic_load(&d->stop.step);
     atomic_store(&kap_stop_overdue, true);
     kap_loop_post(d->loop, on_overdue, d);
@@ -213,7 +213,7 @@ void kap_daemon_stop_begin(struct kap_daemon *d)
 {
     alarm(ALARM_S);
     atomic_store(&d->stop.step, "its threads");
-    kap_timer_start(&d->stop.deadline, "stop deadline", on_deadline, d, PATIENCE_NS - elapsed_ns(d));
+    kap_timer_start(&d->stop.deadline, "stop deadline", on_deadline, d, CANCEL_WAITS_NS - elapsed_ns(d));
     kap_timer_start(&d->stop.steps, "shutdown", stop_in_order, d, 0);
 }
 

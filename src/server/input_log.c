@@ -8,8 +8,8 @@
 
 enum { SCHEMA_SERIES = 200000, SCHEMA_VALUES = 100, SCHEMA_VALUES_OF_ONE = 1000 };
 
-struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, const char *data_dir,
-                                           struct kap_engine *engine)
+struct kap_input_log *kap_daemon_open_input_log(const struct kap_config *config, const char *data_dir,
+                                                struct kap_engine *engine)
 {
     const struct kap_config_input *c = kap_config_section(config, "input");
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/input", data_dir);
@@ -25,22 +25,22 @@ struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, cons
     return log;
 }
 
-static void note_tick(void *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
+static void store_batch_progress(void *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
 {
     kap_input_log_note_tick(log, time_ns, tick_ns, unanswered);
 }
 
-void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret)
+void kap_daemon_wire_batch_progress(struct kap_input_log *log, struct kap_batches_options *ret)
 {
     if (!log)
         return;
     ret->done_ns = kap_input_log_stats(log).tick_ns;
-    ret->unanswered = kap_input_log_unanswered(log);
-    ret->done = note_tick;
-    ret->done_ctx = log;
+    ret->unfinished = kap_input_log_unfinished_queries(log);
+    ret->report_progress = store_batch_progress;
+    ret->progress_ctx = log;
 }
 
-void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_stat_writer *w)
+void kap_daemon_write_input_log_stats(struct kap_input_log *log, struct kap_stat_writer *w)
 {
     const struct kap_input_log_stats s = log ? kap_input_log_stats(log) : (struct kap_input_log_stats){ 0 };
     kap_stat_begin(w, "kapacitor_input_log", NULL);

@@ -16,7 +16,7 @@
 #include "config/definitions/users.h"
 #include "cluster/side_effects/shared_calls.h"
 
-enum { DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
+enum { QUEUED_DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
 
 struct kap_inputs {
     struct kap_inputs_options opt;
@@ -34,49 +34,49 @@ struct kap_inputs {
 
 /* --- what subscriptions go by --- */
 
-static const struct kap_config *current_config(void *ctx)
+static const struct kap_config *get_current_config(void *ctx)
 {
     const struct kap_inputs *in = ctx;
     return kap_overrides_config(in->opt.overrides);
 }
 
-static struct kap_influxdb *client_new(void *ctx, const struct kap_config *config)
+static struct kap_influxdb *new_influxdb_client(void *ctx, const struct kap_config *config)
 {
-    return kap_daemon_influxdb(config);
+    return kap_daemon_influxdb_new(config);
 }
 
-static void client_change(void *ctx, struct kap_influxdb *db, const struct kap_config *config)
+static void reconfigure_influxdb_client(void *ctx, struct kap_influxdb *db, const struct kap_config *config)
 {
-    kap_daemon_influxdb_again(db, config);
+    kap_daemon_influxdb_reconfigure(db, config);
 }
 
-static void ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
+static void get_ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
 {
     struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     kap_cluster_get_ids(c, cluster_id, server_id);
 }
 
-struct telling {
+struct member_visitor {
     void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m);
     void *fn_ctx;
 };
 
 static void report_member(void *ctx, const struct kap_listed_member *m)
 {
-    const struct telling *t = ctx;
+    const struct member_visitor *t = ctx;
     const struct kap_subscriptions_member member = { .id = m->id,
                                                      .api_address = m->api_address,
                                                      .alive = kap_str_is(m->status, "alive") };
     t->fn(t->fn_ctx, &member);
 }
 
-static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
+static void visit_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
 {
     struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
-    kap_cluster_each_member(c, report_member, &(struct telling){ fn, fn_ctx });
+    kap_cluster_each_member(c, report_member, &(struct member_visitor){ fn, fn_ctx });
 }
 
-static bool removed(void *ctx, struct kap_str id)
+static bool was_member_removed(void *ctx, struct kap_str id)
 {
     struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     return kap_cluster_has_removed(c, id);
@@ -87,25 +87,25 @@ static bool removed(void *ctx, struct kap_str id)
 static enum kap_status grant_token(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
                                    struct kap_error *err)
 {
-    return kap_users_grant(((const struct kap_inputs *)ctx)->opt.users, token, db, err);
+    return kap_users_grant_subscription(((const struct kap_inputs *)ctx)->opt.users, token, db, err);
 }
 
 static enum kap_status revoke_token(void *ctx, struct kap_str token, struct kap_error *err)
 {
-    return kap_users_revoke(((const struct kap_inputs *)ctx)->opt.users, token, err);
+    return kap_users_revoke_subscription(((const struct kap_inputs *)ctx)->opt.users, token, err);
 }
 
-static bool knows(void *ctx, struct kap_str token, struct kap_str db)
+static bool is_token_valid(void *ctx, struct kap_str token, struct kap_str db)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str granted;
-    return kap_users_token(((const struct kap_inputs *)ctx)->opt.users, token, arena, &granted) &&
+    return kap_users_find_subscription(((const struct kap_inputs *)ctx)->opt.users, token, arena, &granted) &&
            kap_str_eq(granted, db);
 }
 
-static void list(void *ctx, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
+static void list_tokens(void *ctx, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
 {
-    kap_users_tokens(((const struct kap_inputs *)ctx)->opt.users, arena, ret, ret_n);
+    kap_users_list_subscriptions(((const struct kap_inputs *)ctx)->opt.users, arena, ret, ret_n);
 }
 
 /* --- life --- */
@@ -153,18 +153,18 @@ static enum kap_status open_graphite(struct kap_inputs *in, const struct kap_gra
                                                      .db = c->database,
                                                      .rp = rp,
                                                      .service = "graphite",
-                                                     .take = kap_graphite_take,
+                                                     .parse = kap_graphite_parse,
                                                      .protocol = g },
                           err);
     const struct kap_udp_options o = { .bind = c->bind_address,
                                        .db = c->database,
                                        .rp = rp,
                                        .read_buffer_bytes = c->udp_read_buffer,
-                                       .buffer = DATAGRAMS,
+                                       .buffer = QUEUED_DATAGRAMS,
                                        .service = "graphite",
-                                       .take = kap_graphite_take,
+                                       .parse = kap_graphite_parse,
                                        .protocol = g,
-                                       .lines = true };
+                                       .needs_newline = true };
     struct kap_udp_socket *socket;
     return kap_udp_open(in->udp, &o, &socket, err);
 }
@@ -196,9 +196,9 @@ static enum kap_status open_collectd(struct kap_inputs *in, struct kap_error *er
                                        .db = c->database,
                                        .rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp,
                                        .read_buffer_bytes = c->read_buffer,
-                                       .buffer = DATAGRAMS,
+                                       .buffer = QUEUED_DATAGRAMS,
                                        .service = "collectd",
-                                       .take = kap_collectd_take,
+                                       .parse = kap_collectd_parse,
                                        .protocol = in->collectd };
     struct kap_udp_socket *socket;
     if (kap_udp_open(in->udp, &o, &socket, err) != KAP_OK)
@@ -216,32 +216,32 @@ static enum kap_status open_opentsdb(struct kap_inputs *in, struct kap_error *er
                                        .db = c->database,
                                        .rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp,
                                        .service = "opentsdb",
-                                       .quiet = !c->log_point_errors,
-                                       .take = kap_opentsdb_take };
+                                       .is_quiet = !c->log_point_errors,
+                                       .parse = kap_opentsdb_parse };
     if (listen_tcp(in, &o, err) != KAP_OK)
         return kap_wrap(err, "[opentsdb]");
     kap_log(KAP_LOG_INFO, "opentsdb", "listening", kap_kv_n("bind", c->bind_address), kap_kv_n("db", c->database));
     return KAP_OK;
 }
 
-static bool is_first(void *ctx, struct kap_str url)
+static bool should_scrape_here(void *ctx, struct kap_str url)
 {
-    return kap_shared_calls_is_first(((const struct kap_inputs *)ctx)->opt.once, url);
+    return kap_shared_calls_is_first(((const struct kap_inputs *)ctx)->opt.shared_calls, url);
 }
 
-static bool has_members(void *order)
+static bool has_members(void *cluster_input)
 {
-    return kap_cluster_input_has_members(order);
+    return kap_cluster_input_has_members(cluster_input);
 }
 
-static enum kap_status send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err)
+static enum kap_status send_lines(void *cluster_input, const struct kap_write *w, bool may_wait, struct kap_error *err)
 {
-    return kap_cluster_input_send_lines(order, w, may_wait, err);
+    return kap_cluster_input_send_lines(cluster_input, w, may_wait, err);
 }
 
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
 {
-    in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.order, has_members, send_lines };
+    in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.cluster_input, has_members, send_lines };
     KAP_TRY(kap_udp_new(&in->intake, &in->udp, err));
     KAP_TRY(open_udp(in, err));
     KAP_TRY(open_graphites(in, err));
@@ -249,20 +249,20 @@ static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
     KAP_TRY(open_opentsdb(in, err));
     KAP_TRY(kap_kafka_inputs_new(&in->opt, &in->kafka, err));
     const struct kap_scraper_options scraper = {
-        .ctx = in, .config = current_config, .intake = &in->intake, .is_first = is_first
+        .ctx = in, .config = get_current_config, .intake = &in->intake, .is_responsible = should_scrape_here
     };
     KAP_TRY(kap_scraper_new(&scraper, &in->scraper, err));
     in->tokens = (struct kap_subscription_tokens){
-        .ctx = in, .grant = grant_token, .revoke = revoke_token, .knows = knows, .list = list
+        .ctx = in, .grant = grant_token, .revoke = revoke_token, .is_valid = is_token_valid, .list = list_tokens
     };
     const struct kap_subscriptions_options o = {
         .ctx = in,
-        .config = current_config,
-        .client_new = client_new,
-        .client_change = client_change,
-        .ids = ids,
-        .members = members,
-        .removed = removed,
+        .config = get_current_config,
+        .client_new = new_influxdb_client,
+        .client_change = reconfigure_influxdb_client,
+        .ids = get_ids,
+        .members = visit_members,
+        .is_removed = was_member_removed,
         .hostname = in->opt.hostname,
         .http_port = in->opt.http_port,
         .udp = in->udp,
@@ -311,10 +311,10 @@ void kap_inputs_free(struct kap_inputs *in)
     kap_free(in);
 }
 
-void kap_inputs_poke(struct kap_inputs *in)
+void kap_inputs_wake(struct kap_inputs *in)
 {
-    kap_subscriptions_poke(in->subscriptions);
-    kap_scraper_poke(in->scraper);
+    kap_subscriptions_sync_soon(in->subscriptions);
+    kap_scraper_reload(in->scraper);
 }
 
 /* --- what the API shows --- */
@@ -324,7 +324,7 @@ struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in)
     return in->subscriptions;
 }
 
-static void show_udp(void *ctx, const struct kap_udp_stats *s)
+static void write_udp_stats(void *ctx, const struct kap_udp_stats *s)
 {
     struct kap_stat_writer *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
@@ -338,7 +338,7 @@ static void show_udp(void *ctx, const struct kap_udp_stats *s)
     kap_stat_end(w);
 }
 
-static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
+static void write_tcp_stats(void *ctx, const struct kap_tcp_stats *s)
 {
     struct kap_stat_writer *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
@@ -350,10 +350,10 @@ static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
     kap_stat_end(w);
 }
 
-void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w)
+void kap_inputs_write_stats(struct kap_inputs *in, struct kap_stat_writer *w)
 {
-    kap_udp_each(in->udp, show_udp, w);
+    kap_udp_visit_stats(in->udp, write_udp_stats, w);
     kap_kafka_inputs_write_stats(in->kafka, w);
     if (in->tcp)
-        kap_tcp_each(in->tcp, show_tcp, w);
+        kap_tcp_visit_stats(in->tcp, write_tcp_stats, w);
 }

@@ -15,8 +15,8 @@ struct kap_inputs_options {
     const struct kap_config *config; /* of the start: what listens */
     struct kap_overrides *overrides;
     struct kap_engine *engine;
-    struct kap_cluster_input *order;
-    struct kap_shared_calls *once;
+    struct kap_cluster_input *cluster_input;
+    struct kap_shared_calls *shared_calls;
     struct kap_cluster *cluster;
     struct kap_users *users; /* NULL: no tokens are needed */
     struct kap_str hostname, default_rp;
@@ -33,8 +33,8 @@ enum kap_status kap_inputs_new(const struct kap_inputs_options *options, struct 
 void kap_inputs_stop(struct kap_inputs *in);
 void kap_inputs_free(struct kap_inputs *in); /* NULL is fine */
 /* Configuration or members changed. Any thread; does not wait. */
-void kap_inputs_poke(struct kap_inputs *in);
+void kap_inputs_wake(struct kap_inputs *in);
 struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in);
-void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w);
+void kap_inputs_write_stats(struct kap_inputs *in, struct kap_stat_writer *w);
 
 #endif

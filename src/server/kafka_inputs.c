@@ -27,8 +27,8 @@ static enum kap_status check_input(const struct kap_config *config, const struct
 #endif
 }
 
-enum kap_status kap_kafka_inputs_announce(const struct kap_config *config, struct kap_engine *engine,
-                                          struct kap_error *err)
+enum kap_status kap_kafka_inputs_prepare(const struct kap_config *config, struct kap_engine *engine,
+                                         struct kap_error *err)
 {
     size_t n;
     const struct kap_kafka_input_config *sections = kap_config_elements(config, "kafka-input", &n);
@@ -55,10 +55,10 @@ static bool is_leading(void *inputs)
 {
     const struct kap_inputs_options *o = ((const struct kap_kafka_inputs *)inputs)->opt;
     return *o->has_set_up && kap_cluster_readiness(o->cluster, NULL) == KAP_CLUSTER_WORKS &&
-           kap_cluster_input_is_leading(o->order);
+           kap_cluster_input_is_leading(o->cluster_input);
 }
 
-struct result {
+struct write_result {
     sem_t is_known;
     enum kap_status status;
     const char *why;
@@ -66,7 +66,7 @@ struct result {
 
 static void set_result(void *result, enum kap_status status, const char *why)
 {
-    struct result *r = result;
+    struct write_result *r = result;
     r->status = status;
     r->why = status == KAP_ETIMEOUT ? "this member does not reach the others, or their tasks are behind" : why;
     sem_post(&r->is_known);
@@ -75,16 +75,16 @@ static void set_result(void *result, enum kap_status status, const char *why)
 static enum kap_status send_points(void *inputs, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
                                    struct kap_error *err)
 {
-    struct kap_cluster_input *order = ((const struct kap_kafka_inputs *)inputs)->opt->order;
-    if (!kap_cluster_input_has_members(order)) {
+    struct kap_cluster_input *cluster_input = ((const struct kap_kafka_inputs *)inputs)->opt->cluster_input;
+    if (!kap_cluster_input_has_members(cluster_input)) {
         kap_input_set_bookmark(in, bookmark);
         kap_input_apply_alone(in);
         return KAP_OK;
     }
-    struct result r = { .status = KAP_OK };
+    struct write_result r = { .status = KAP_OK };
     sem_init(&r.is_known, 0, 0);
-    kap_cluster_input_send_messages(order, in, &(struct kap_cluster_input_messages){ bookmark, identity }, set_result,
-                                    &r);
+    kap_cluster_input_send_messages(cluster_input, in, &(struct kap_cluster_input_messages){ bookmark, identity },
+                                    set_result, &r);
     kap_sem_wait(&r.is_known);
     sem_destroy(&r.is_known);
     return r.status == KAP_OK ? KAP_OK : kap_fail(err, r.status, "%s", r.why);
@@ -141,7 +141,7 @@ void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap
         kap_kafka_reader_write_stats(all->readers[i], w);
 }
 
-#else /* kap_kafka_inputs_announce() has refused all sections. */
+#else /* kap_kafka_inputs_prepare() has refused all sections. */
 
 enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
                                      struct kap_error *err)

@@ -7,8 +7,8 @@
 struct kap_kafka_inputs;
 
 /* Before any task starts: checks the sections against the other ones, and tells the engine which databases may lag. */
-enum kap_status kap_kafka_inputs_announce(const struct kap_config *config, struct kap_engine *engine,
-                                          struct kap_error *err);
+enum kap_status kap_kafka_inputs_prepare(const struct kap_config *config, struct kap_engine *engine,
+                                         struct kap_error *err);
 
 /* Borrows the options. Sets *ret also when it fails. */
 enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,

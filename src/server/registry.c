@@ -15,7 +15,7 @@
 const struct kap_registry kap_daemon_registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
 const struct kap_registry kap_client_registry = { .nodes = kap_node_types,
                                                   .handlers = kap_handler_types,
-                                                  .udf = kap_udf_unknown };
+                                                  .udf = kap_udf_get_generic_type };
 const struct kap_section *const kap_daemon_sections[] = {
     &kap_udf_section,
     &kap_graphite_section,
@@ -30,7 +30,7 @@ const struct kap_section *const kap_daemon_sections[] = {
         NULL,
 };
 
-struct kap_node_defaults kap_node_defaults_of(const struct kap_config *config)
+struct kap_node_defaults kap_node_defaults_from_config(const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
     struct kap_node_defaults d = { task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts };

@@ -12,6 +12,6 @@ extern const struct kap_registry kap_daemon_registry;
 extern const struct kap_registry kap_client_registry;
 extern const struct kap_section *const kap_daemon_sections[]; /* for kap_config_load() */
 
-struct kap_node_defaults kap_node_defaults_of(const struct kap_config *config);
+struct kap_node_defaults kap_node_defaults_from_config(const struct kap_config *config);
 
 #endif

@@ -18,7 +18,7 @@ static bool get_clock_warning(void *cluster, char *ret, size_t size)
     return kap_cluster_get_clock_warning(cluster, ret, size);
 }
 
-void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
+void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
 {
     const struct kap_route *const all[] = { kap_routes_basic,
                                             kap_routes_write,
@@ -27,7 +27,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_query,
                                             kap_routes_alertmanager,
                                             kap_routes_alertmanager_silences,
-                                            kap_routes_alertmanager_silence_make,
+                                            kap_routes_alertmanager_silence_edit,
                                             kap_routes_alertmanager_alerts,
                                             kap_routes_alertmanager_status,
                                             kap_routes_prometheus,
@@ -35,10 +35,10 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_templates,
                                             kap_routes_topics,
                                             kap_routes_alert_events,
-                                            kap_routes_alert_take,
+                                            kap_routes_alert_acknowledge,
                                             kap_routes_incidents,
                                             kap_routes_oncall,
-                                            kap_routes_alert_why,
+                                            kap_routes_alert_explain,
                                             kap_routes_inhibitions,
                                             kap_routes_alert_route,
                                             kap_routes_action_links,
@@ -76,12 +76,12 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_audit,
                                             kap_routes_records,
                                             kap_routes_metrics,
-                                            kap_routes_insight,
+                                            kap_routes_explain,
                                             kap_routes_pprof };
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         kap_httpd_add(h, all[i], (void *)(uintptr_t)api);
     kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
     kap_httpd_on_overload(h, kap_write_report_overload, (void *)(uintptr_t)api);
-    kap_httpd_remark(h, get_clock_warning, api->cluster);
+    kap_httpd_set_warning_fn(h, get_clock_warning, api->cluster);
 }

@@ -5,6 +5,6 @@
 #include "api/v1/api.h"
 
 /* `api` is borrowed. */
-void kap_api_routes(struct kap_httpd *h, const struct kap_api *api);
+void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api);
 
 #endif

@@ -23,10 +23,10 @@ static bool alert_restore(void *ctx, const struct kap_alert_lookup *who, struct 
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     bool continues;
-    const bool is_known = kap_topics_restore(kap_alerts_topics(s->alerts), who, ret, &continues);
+    const bool is_known = kap_topics_restore_group(kap_alerts_topics(s->alerts), who, ret, &continues);
     if (continues) {
         kap_command_continue(who, &command);
-        kap_alerts_command(s->alerts, kap_buf_str(&command));
+        kap_alerts_send_node_command(s->alerts, kap_buf_str(&command));
     }
     return is_known;
 }
@@ -42,11 +42,11 @@ static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (last_ns == INT64_MIN)
-        last_ns = kap_topics_awaiting_group(kap_alerts_topics(s->alerts), who);
+        last_ns = kap_topics_get_earlier_run_time(kap_alerts_topics(s->alerts), who);
     if (last_ns == INT64_MIN)
         return;
     kap_command_end_group(who, last_ns, &command);
-    kap_alerts_command(s->alerts, kap_buf_str(&command));
+    kap_alerts_send_node_command(s->alerts, kap_buf_str(&command));
 }
 
 static void alert_each_open(void *ctx, struct kap_str task, struct kap_str name,
@@ -65,13 +65,13 @@ static void alert_collect(void *ctx, struct kap_event *ev)
 static void alert_bundle(void *ctx, bool open)
 {
     const struct kap_daemon_services *s = ctx;
-    kap_alerts_bundle(s->alerts, open);
+    kap_alerts_set_bundling(s->alerts, open);
 }
 
 static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
 {
     const struct kap_daemon_services *s = ctx;
-    return kap_topics_globals(kap_alerts_topics(s->alerts), node, changes_only);
+    return kap_topics_count_globals(kap_alerts_topics(s->alerts), node, changes_only);
 }
 
 static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
@@ -87,7 +87,7 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
     const struct kap_daemon_services *s = ctx;
     kap_topics_close(kap_alerts_topics(s->alerts), topic);
     kap_alerts_forget_runs(s->alerts, topic,
-                           kap_cluster_input_has_members(s->order) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
+                           kap_cluster_input_has_members(s->cluster_input) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
 }
 
 static void alert_forget(void *ctx, struct kap_str topic)
@@ -95,7 +95,7 @@ static void alert_forget(void *ctx, struct kap_str topic)
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_delete_topic(topic, &command);
-    kap_alerts_command(s->alerts, kap_buf_str(&command));
+    kap_alerts_send_node_command(s->alerts, kap_buf_str(&command));
 }
 
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
@@ -115,17 +115,18 @@ static enum kap_status loopback(void *ctx, const struct kap_point *p, const stru
                                 struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    if (!kap_cluster_input_has_members(s->order))
-        return kap_engine_loop(s->engine, p, err);
+    if (!kap_cluster_input_has_members(s->cluster_input))
+        return kap_engine_loop_back(s->engine, p, err);
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_line_write(&line, p, 1);
     const struct kap_write w = {
         .db = kap_sym_str(p->db), .rp = kap_sym_str(p->rp), .body = kap_buf_str(&line), .is_own = true, .loop = origin
     };
-    return kap_cluster_input_send_lines(s->order, &w, false, err);
+    return kap_cluster_input_send_lines(s->cluster_input, &w, false, err);
 }
 
-static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+static void send_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret,
+                      struct kap_arena *arena)
 {
     kap_http_client_request(req, ret, arena);
 }
@@ -133,7 +134,7 @@ static void http(void *ctx, const struct kap_http_request *req, struct kap_http_
 /* The code of a request's result has the status in its lowest bits, and a digest of the request's body above them. */
 #define STATUS_MASK INT64_C(0xffff)
 
-struct request {
+struct shared_request {
     const struct kap_http_request *req;
     struct kap_http_reply *reply;
     struct kap_arena *arena;
@@ -144,8 +145,8 @@ struct request {
 
 static bool make_request(void *ctx, struct kap_shared_call_result *ret)
 {
-    struct request *r = ctx;
-    if (!r->standby || kap_standby_service_clear_request(r->standby, r->req)) {
+    struct shared_request *r = ctx;
+    if (!r->standby || kap_standby_service_admit_request(r->standby, r->req)) {
         kap_http_client_request(r->req, r->reply, r->arena);
     } else {
         const bool is_cancelled = r->req->cancel && *r->req->cancel;
@@ -164,25 +165,25 @@ static bool make_request(void *ctx, struct kap_shared_call_result *ret)
     return !r->reply->is_cancelled;
 }
 
-static enum kap_shared_call_outcome run_once(void *ctx, const struct kap_shared_call_spec *work,
-                                             struct kap_shared_call_result *ret)
+static enum kap_shared_call_outcome run_shared_call(void *ctx, const struct kap_shared_call_spec *spec,
+                                                    struct kap_shared_call_result *ret)
 {
-    return kap_shared_call_run(((const struct kap_daemon_services *)ctx)->once, work, ret);
+    return kap_shared_call_run(((const struct kap_daemon_services *)ctx)->shared_calls, spec, ret);
 }
 
 /* The name of a request lacks the body, so that a task which has lost state still finds the responses to its requests. Requests with
  * equal names are numbered, and a node that has just started begins at 0. So it skips the numbers that were used for other bodies. */
-static void http_once(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
-                      struct kap_http_reply *ret, struct kap_arena *arena)
+static void send_http_once(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
+                           struct kap_http_reply *ret, struct kap_arena *arena)
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_shared_call_result result = { 0 };
-    struct request r = { req, ret, arena, s->standby, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
+    struct shared_request r = { req, ret, arena, s->standby, .digest = (int64_t)(kap_str_hash(req->body) >> 17) << 16 };
     kap_buf_add(&name, origin->name);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, req->url);
-    const struct kap_shared_call_spec work = {
+    const struct kap_shared_call_spec spec = {
         .task = origin->task,
         .name = kap_buf_str(&name),
         .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS) + REQUEST_MARGIN_NS,
@@ -191,20 +192,20 @@ static void http_once(void *ctx, const struct kap_request_origin *origin, const 
         .ctx = &r,
         .caller = origin->caller
     };
-    enum kap_shared_call_outcome end;
+    enum kap_shared_call_outcome outcome;
     do {
-        end = kap_shared_call_run(s->once, &work, &result);
+        outcome = kap_shared_call_run(s->shared_calls, &spec, &result);
         kap_buf_done(&result.data);
-    } while (end == KAP_SHARED_CALL_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
-    ret->is_cancelled |= end == KAP_SHARED_CALL_CANCELLED;
-    if (end ==
+    } while (outcome == KAP_SHARED_CALL_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
+    ret->is_cancelled |= outcome == KAP_SHARED_CALL_CANCELLED;
+    if (outcome ==
         KAP_SHARED_CALL_KNOWN) /* Members share only the status, so the cause of a failure is that of an own attempt. */
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = r.was_sent ? ret->error : NULL };
 }
 
-static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct kap_str name)
+static const struct kap_httppost_endpoint *find_httppost_endpoint(void *ctx, struct kap_str name)
 {
     const struct kap_daemon_services *s = ctx;
     size_t n;
@@ -228,10 +229,10 @@ static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines
                                     .points = l->points,
                                     .first_ns = l->first_ns,
                                     .last_ns = l->last_ns,
-                                    .create = l->create,
-                                    .more = l->more,
-                                    .receipt = l->receipt };
-    return s->standby ? kap_standby_service_write(s->standby, l->task, l->single, l->flush_ns, &w, err)
+                                    .creates_database = l->create,
+                                    .has_more = l->has_more_parts,
+                                    .completion = l->completion };
+    return s->standby ? kap_standby_service_write(s->standby, l->task, l->is_only_writer, l->flush_ns, &w, err)
                       : kap_influxdb_write(s->influxdb, &w, err);
 }
 
@@ -239,13 +240,13 @@ static enum kap_status influxdb_create(void *ctx, struct kap_str cluster, struct
                                        struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    return kap_influxdb_create(s->influxdb, cluster, db, rp, err);
+    return kap_influxdb_create_database(s->influxdb, cluster, db, rp, err);
 }
 
 static enum kap_status influxdb_check(void *ctx, struct kap_str cluster, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    return kap_influxdb_check(s->influxdb, cluster, err);
+    return kap_influxdb_check_configured(s->influxdb, cluster, err);
 }
 
 static enum kap_status scale_check(void *ctx, const char *service, struct kap_str cluster, struct kap_error *err)
@@ -266,11 +267,11 @@ static enum kap_status scale_set(void *ctx, const struct kap_scale_target *what,
     return kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);
 }
 
-static bool leads(void *ctx, struct kap_str task)
+static bool is_first_replica(void *ctx, struct kap_str task)
 {
     const struct kap_daemon_services *s = ctx;
-    const struct kap_placement p = kap_cluster_placement(s->cluster);
-    const char *first = kap_placement_first(&p, task);
+    const struct kap_placement p = kap_cluster_get_placement(s->cluster);
+    const char *first = kap_placement_first_replica(&p, task);
     return !first || kap_cluster_is_self(s->cluster, kap_str(first));
 }
 
@@ -287,7 +288,7 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .alert_collect = alert_collect,
         .alert_is_inhibited = alert_is_inhibited,
         .alert_end_group = alert_end_group,
-        .alert_ends = kap_topics_ends(kap_alerts_topics(s->alerts)),
+        .alert_end_count = kap_topics_get_end_counter(kap_alerts_topics(s->alerts)),
         .alert_each_open = alert_each_open,
         .alert_bundle = alert_bundle,
         .alert_globals = alert_globals,
@@ -298,25 +299,25 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .publish = publish,
         .unpublish = unpublish,
         .loopback = loopback,
-        .http = http,
-        .http_once = http_once,
-        .run_once = run_once,
-        .httppost_endpoint = httppost_endpoint,
-        .influxdb_keeps = true,
+        .http = send_http,
+        .http_shared = send_http_once,
+        .run_shared_call = run_shared_call,
+        .httppost_endpoint = find_httppost_endpoint,
+        .influxdb_keeps_parts = true,
         .influxdb_write = influxdb_write,
         .influxdb_create = influxdb_create,
         .influxdb_check = influxdb_check,
         .scale_check = scale_check,
         .scale_get = scale_get,
         .scale_set = scale_set,
-        .leads = leads,
+        .is_responsible = is_first_replica,
     };
     if (kap_is_shadow())
-        kap_services_make_quiet(&s->api);
+        kap_services_set_shadow_mode(&s->api);
 }
 
 /* One alone is the default one. */
-static size_t influxdb_clusters(const struct kap_config *config, struct kap_influxdb_cluster **ret)
+static size_t read_influxdb_sections(const struct kap_config *config, struct kap_influxdb_cluster **ret)
 {
     const struct kap_config_http *http = kap_config_section(config, "http");
     size_t n, used = 0;
@@ -343,7 +344,7 @@ static size_t influxdb_clusters(const struct kap_config *config, struct kap_infl
             .insecure_skip_verify = s->insecure_skip_verify,
             .gzip = !kap_str_is(s->compression, "none"),
             .timeout_ns = s->timeout_ns,
-            .keeping = { s->queue, max_bytes, s->queue_max_age_ns },
+            .queue_options = { s->queue, max_bytes, s->queue_max_age_ns },
         };
     }
     if (used == 1)
@@ -351,20 +352,20 @@ static size_t influxdb_clusters(const struct kap_config *config, struct kap_infl
     return used;
 }
 
-void kap_daemon_influxdb_keep(struct kap_influxdb *db, const struct kap_config *config, const char *data_dir)
+void kap_daemon_influxdb_persist(struct kap_influxdb *db, const struct kap_config *config, const char *data_dir)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("influxdb-queue") });
     const struct kap_config_influxdb_queue *c = kap_config_section(config, "influxdb-queue");
-    KAP_AUTO_FREE char *usual = kap_asprintf("%s/influxdb-queue", data_dir);
+    KAP_AUTO_FREE char *default_dir = kap_asprintf("%s/influxdb-queue", data_dir);
     uint64_t min_free = 0;
     struct kap_error err;
     (void)kap_size_parse(c->min_free, &min_free);
-    if (kap_influxdb_keep(db, c->dir.n ? c->dir.p : usual, min_free, &err) != KAP_OK)
+    if (kap_influxdb_open_queue_dir(db, c->dir.n ? c->dir.p : default_dir, min_free, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "influxdb", "the queue of points for InfluxDB is in memory only",
                 kap_kv_s("err", err.msg));
 }
 
-static void queue_stats(void *ctx, const struct kap_influxdb_queue *q)
+static void write_queue_stats(void *ctx, const struct kap_influxdb_queue *q)
 {
     struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *cluster = kap_strndup(q->cluster.p, q->cluster.n);
@@ -378,28 +379,28 @@ static void queue_stats(void *ctx, const struct kap_influxdb_queue *q)
     kap_stat(w, KAP_STAT_COUNTER, "points_dropped", q->dropped);
     kap_stat(w, KAP_STAT_GAUGE, "points_waiting", q->points);
     kap_stat(w, KAP_STAT_GAUGE, "bytes_on_disk", (int64_t)q->disk_bytes);
-    kap_stat(w, KAP_STAT_GAUGE, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
+    kap_stat(w, KAP_STAT_GAUGE, "oldest_seconds", q->oldest_ns ? KAP_MAX(now_ns - q->oldest_ns, 0) / 1000000000 : 0);
     kap_stat_end(w);
 }
 
-void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_stat_writer *w)
+void kap_daemon_write_queue_stats(struct kap_influxdb *db, struct kap_stat_writer *w)
 {
-    kap_influxdb_queues(db, queue_stats, w);
+    kap_influxdb_each_queue(db, write_queue_stats, w);
 }
 
-struct kap_influxdb *kap_daemon_influxdb(const struct kap_config *config)
+struct kap_influxdb *kap_daemon_influxdb_new(const struct kap_config *config)
 {
     struct kap_influxdb_cluster *clusters;
-    const size_t n = influxdb_clusters(config, &clusters);
+    const size_t n = read_influxdb_sections(config, &clusters);
     struct kap_influxdb *db = kap_influxdb_new(clusters, n);
     kap_free(clusters);
     return db;
 }
 
-void kap_daemon_influxdb_again(struct kap_influxdb *db, const struct kap_config *config)
+void kap_daemon_influxdb_reconfigure(struct kap_influxdb *db, const struct kap_config *config)
 {
     struct kap_influxdb_cluster *clusters;
-    const size_t n = influxdb_clusters(config, &clusters);
+    const size_t n = read_influxdb_sections(config, &clusters);
     kap_influxdb_configure(db, clusters, n);
     kap_free(clusters);
 }

@@ -17,42 +17,42 @@ struct kap_stats_service {
 
 /* The statistics of all members would reach each of them, so their traffic grows with the square of the cluster's size.
  * While no task can read them, they are only counted as this member's `ingress`. */
-static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, bool is_read,
+static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, bool has_readers,
                                         struct kap_error *err)
 {
     struct kap_input *in = NULL;
     size_t n;
-    if (is_read)
-        return kap_cluster_input_send_lines(api->order, w, false, err);
+    if (has_readers)
+        return kap_cluster_input_send_lines(api->cluster_input, w, false, err);
     const enum kap_status st = kap_engine_parse(api->engine, w, &in, &n, err);
     kap_input_free(in);
     return st;
 }
 
-static void write_all(const struct kap_stats_service *s, int64_t now_ns)
+static void write_statistics(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
-    const bool has_members = kap_cluster_input_has_members(s->api->order);
-    const bool is_read = !has_members || kap_tasks_use_database(s->api->tasks, s->config->database);
-    kap_api_stats_lines(s->api, s->httpd, now_ns, !is_read, &lines);
+    const bool has_members = kap_cluster_input_has_members(s->api->cluster_input);
+    const bool has_readers = !has_members || kap_tasks_is_database_used(s->api->tasks, s->config->database);
+    kap_api_stats_lines(s->api, s->httpd, now_ns, !has_readers, &lines);
     const struct kap_write w = { .db = s->config->database,
                                  .rp = s->config->retention_policy,
                                  .precision = KAP_STR("n"),
                                  .body = kap_buf_str(&lines),
                                  .is_own = true };
-    const enum kap_status st = has_members ? write_in_cluster(s->api, &w, is_read, &err)
+    const enum kap_status st = has_members ? write_in_cluster(s->api, &w, has_readers, &err)
                                            : kap_engine_write(s->api->engine, &w, NULL, &err);
     if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));
 }
 
 /* When the clock was set back, the planned time has not come, and the next one is due earlier. */
-static int64_t write_due(void *ctx)
+static int64_t write_if_due(void *ctx)
 {
     struct kap_stats_service *s = ctx;
     if (s->next_ns && kap_clock_wall(s->api->clock) >= s->next_ns)
-        write_all(s, s->next_ns);
+        write_statistics(s, s->next_ns);
     const int64_t now_ns = kap_clock_wall(s->api->clock);
     s->next_ns = (now_ns / s->config->interval_ns + 1) * s->config->interval_ns;
     return s->next_ns - now_ns;
@@ -68,7 +68,7 @@ enum kap_status kap_stats_service_new(const struct kap_config_stats *config, con
     s->api = api;
     s->httpd = h;
     kap_engine_expect_statistics(api->engine, config->database, config->retention_policy);
-    kap_timer_start(&s->timer, "stats", write_due, s, 0);
+    kap_timer_start(&s->timer, "stats", write_if_due, s, 0);
     *ret = s;
     return KAP_OK;
 }

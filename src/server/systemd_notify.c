@@ -7,7 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-void kap_notify(const char *state)
+void kap_systemd_notify(const char *state)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un to = { .sun_family = AF_UNIX };

@@ -4,6 +4,6 @@
 #ifndef KAP_SERVER_SYSTEMD_NOTIFY_H
 #define KAP_SERVER_SYSTEMD_NOTIFY_H
 
-void kap_notify(const char *state);
+void kap_systemd_notify(const char *state);
 
 #endif

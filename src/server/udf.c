@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "server/registry.h"
 
-struct config {
+struct udf_config {
     struct kap_str name, prog, socket;
     struct kap_strings args;
     struct kap_config_pairs env;
@@ -23,20 +23,22 @@ struct kap_udfs {
 
 /* ---- [udf.functions.NAME] ---- */
 
-static void init(void *config)
+static void init_section(void *config)
 {
-    *(struct config *)config = (struct config){ .name = KAP_STR(""), .prog = KAP_STR(""), .socket = KAP_STR("") };
+    *(struct udf_config *)config = (struct udf_config){ .name = KAP_STR(""),
+                                                        .prog = KAP_STR(""),
+                                                        .socket = KAP_STR("") };
 }
 
 static enum kap_status set_env(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                struct kap_error *err)
 {
-    return kap_config_add_pair(&((struct config *)config)->env, arena, args, nargs, false, err);
+    return kap_config_add_pair(&((struct udf_config *)config)->env, arena, args, nargs, false, err);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
-    const struct config *c = config;
+    const struct udf_config *c = config;
     if (c->timeout_ns <= KAP_MS)
         kap_fail(err, KAP_EINVAL, "timeout is too small: it must be more than 1ms, e.g. \"10s\"");
     else if (c->socket.n && (c->prog.n || c->args.n || c->env.n))
@@ -49,16 +51,16 @@ static enum kap_status check(const void *config, struct kap_error *err)
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct config, prog, NULL, "prog",
+    KAP_PROP_AT(STRING, struct udf_config, prog, NULL, "prog",
                 "Program that is started for each node that uses the function."),
-    KAP_PROP_AT(STRINGS, struct config, args, NULL, "args", "Its arguments."),
+    KAP_PROP_AT(STRINGS, struct udf_config, args, NULL, "args", "Its arguments."),
     { .kind = KAP_PROP_CALL,
       .option = "env",
       .set = set_env,
       .doc = "Environment variables of the program: { NAME = \"value\" }." },
-    KAP_PROP_AT(STRING, struct config, socket, NULL, "socket",
+    KAP_PROP_AT(STRING, struct udf_config, socket, NULL, "socket",
                 "Unix socket of a running function, instead of a program."),
-    KAP_PROP_AT(DURATION, struct config, timeout_ns, NULL, "timeout",
+    KAP_PROP_AT(DURATION, struct udf_config, timeout_ns, NULL, "timeout",
                 "Time without a response after which the function has failed, such as \"10s\". Required."),
     { .kind = KAP_PROP_END },
 };
@@ -66,24 +68,24 @@ static const struct kap_prop props[] = {
 const struct kap_section kap_udf_section = {
     .name = "udf.functions",
     .doc = "A user defined function.",
-    .size = sizeof(struct config),
-    .init = init,
+    .size = sizeof(struct udf_config),
+    .init = init_section,
     .props = props,
-    .many = true,
-    .keyed = true,
-    .key_offset = offsetof(struct config, name),
-    .check = check,
+    .is_repeatable = true,
+    .is_keyed = true,
+    .key_offset = offsetof(struct udf_config, name),
+    .check = check_section,
 };
 
 /* ---- life ---- */
 
-static void said(void *ctx, const struct kap_udf_line *line)
+static void log_udf_line(void *ctx, const struct kap_udf_line *line)
 {
     kap_log(KAP_LOG_INFO, "udf", "UDF log", kap_kv_n("udf", line->udf), kap_kv_n("task", line->task),
             kap_kv_n("node", line->node), kap_kv_n("text", line->text));
 }
 
-static struct kap_udf_program program_of(const struct config *c)
+static struct kap_udf_program make_program(const struct udf_config *c)
 {
     struct kap_udf_program p = { .name = c->name,
                                  .prog = c->prog,
@@ -98,7 +100,7 @@ static struct kap_udf_program program_of(const struct config *c)
 }
 
 /* They were all asked at the same time. */
-static void check_all(const struct kap_udfs *u)
+static void await_descriptions(const struct kap_udfs *u)
 {
     for (size_t i = 0; i < u->n; i++) {
         struct kap_error err;
@@ -114,27 +116,27 @@ enum kap_status kap_udfs_new(const struct kap_config *config, const char *data_d
                              struct kap_error *err)
 {
     size_t n;
-    const struct config *sections = kap_config_elements(config, "udf.functions", &n);
+    const struct udf_config *sections = kap_config_elements(config, "udf.functions", &n);
     struct kap_udf_host *host = NULL;
     if (n)
-        KAP_TRY(kap_udf_host_new(said, NULL, &host, err));
+        KAP_TRY(kap_udf_host_new(log_udf_line, NULL, &host, err));
     struct kap_udfs *u = KAP_NEW(struct kap_udfs);
     *ret = u;
     u->registry = kap_daemon_registry;
-    u->registry.defaults = kap_node_defaults_of(config);
+    u->registry.defaults = kap_node_defaults_from_config(config);
     if (n == 0)
         return KAP_OK;
     u->host = host;
     u->programs = KAP_ARRAY(struct kap_udf_program, n);
     for (; u->n < n; u->n++)
-        u->programs[u->n] = program_of(&sections[u->n]);
+        u->programs[u->n] = make_program(&sections[u->n]);
     KAP_AUTO_FREE char *dir = data_dir ? kap_asprintf("%s/udf", data_dir) : NULL;
     if (dir && kap_make_folder(dir, 0700, NULL) == KAP_OK)
         kap_make_private(dir);
     u->functions = kap_udf_functions_new(u->host, u->programs, n, dir);
-    u->registry.udf = kap_udf_function;
+    u->registry.udf = kap_udf_find_type;
     u->registry.ctx = u->functions;
-    check_all(u);
+    await_descriptions(u);
     return KAP_OK;
 }
 

@@ -10,13 +10,13 @@
 #include "storage/write_behind.h"
 #include <sqlite3.h>
 
-enum { MARKS_OF_EVENT = 256 }; /* numbers that each place has for marks; in the statements below as well */
+enum { MARKERS_PER_EVENT = 256 }; /* numbers that each place has for marks; in the statements below as well */
 
 /* What is in the file, or on the way there, about one event. */
-struct stored {
-    int64_t place;
-    bool has_row;    /* that no put can be taken back for */
-    unsigned nmarks; /* of single deliveries */
+struct stored_event {
+    int64_t seq;
+    bool has_row;      /* that no put can be taken back for */
+    unsigned nmarkers; /* of single deliveries */
 };
 
 /* Each event has a place, which is a number in the order of arrival, and its marks are numbered by it: rows that come and go
@@ -24,8 +24,8 @@ struct stored {
  * has a place of its own. */
 struct kap_alert_db {
     struct kap_write_behind *db;
-    struct kap_map *events; /* key -> struct stored */
-    int64_t last_place;
+    struct kap_map *events; /* key -> struct stored_event */
+    int64_t last_seq;
 };
 
 #define EVENT_SUM "kap_sum(place, hi, lo, meta, blob, handlers)"
@@ -68,8 +68,8 @@ static const char *const damaged_rows[] = { ("event WHERE sum IS NOT " EVENT_SUM
 enum {
     PUT_EVENT,
     DROP_EVENT,
-    PUT_MARK,
-    DROP_MARKS,
+    PUT_MARKER,
+    DROP_MARKERS,
     PUT_STATE,
     DROP_STATES,
     DROP_STATE,
@@ -80,8 +80,8 @@ static const char *const statements[] = {
     [PUT_EVENT] = ("INSERT OR REPLACE INTO event (place, hi, lo, meta, blob, handlers, sum)"
                    " VALUES (?1,?2,?3,?4,?5,?6, kap_sum(?1,?2,?3,?4,?5,?6))"),
     [DROP_EVENT] = "DELETE FROM event WHERE place = ?",
-    [PUT_MARK] = "INSERT OR REPLACE INTO mark (seq, hi, lo, handler, time) VALUES (?,?,?,?,?)",
-    [DROP_MARKS] = "DELETE FROM mark WHERE seq BETWEEN ? AND ?",
+    [PUT_MARKER] = "INSERT OR REPLACE INTO mark (seq, hi, lo, handler, time) VALUES (?,?,?,?,?)",
+    [DROP_MARKERS] = "DELETE FROM mark WHERE seq BETWEEN ? AND ?",
     [PUT_STATE] =
         "INSERT OR REPLACE INTO state (topic, id, stamp, blob, sum) VALUES (?1,?2,?3,?4, kap_sum(?1,?2,?3,?4))",
     [DROP_STATE] = "DELETE FROM state WHERE topic = ? AND id = ?",
@@ -102,7 +102,7 @@ static const struct kap_db_schema schema = {
 #define LINGER_NS KAP_MS
 #define APPLY_NS (5 * KAP_S) /* most events have ended by then */
 
-static void run(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
+static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
 {
     kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
 }
@@ -114,50 +114,50 @@ static struct kap_str key_bytes(const struct kap_alert_key *key)
 
 /* --- places --- */
 
-static struct stored *find_event(const struct kap_alert_db *db, struct kap_alert_key key)
+static struct stored_event *find_event(const struct kap_alert_db *db, struct kap_alert_key key)
 {
     return kap_map_get(db->events, key_bytes(&key));
 }
 
-static struct stored *add_event(struct kap_alert_db *db, struct kap_alert_key key, int64_t place)
+static struct stored_event *add_event(struct kap_alert_db *db, struct kap_alert_key key, int64_t seq)
 {
-    struct stored *s = KAP_NEW(struct stored);
-    s->place = place;
+    struct stored_event *s = KAP_NEW(struct stored_event);
+    s->seq = seq;
     kap_map_put(db->events, key_bytes(&key), s);
     return s;
 }
 
-static struct kap_alert_key key_of(struct sqlite3_stmt *st, int column)
+static struct kap_alert_key read_key(struct sqlite3_stmt *st, int column)
 {
     return (struct kap_alert_key){ (uint64_t)sqlite3_column_int64(st, column),
                                    (uint64_t)sqlite3_column_int64(st, column + 1) };
 }
 
-static bool load_place(void *ctx, struct sqlite3_stmt *st)
+static bool load_event_seq(void *ctx, struct sqlite3_stmt *st)
 {
     struct kap_alert_db *db = ctx;
-    db->last_place = sqlite3_column_int64(st, 0);
-    add_event(db, key_of(st, 1), db->last_place)->nmarks = (unsigned)sqlite3_column_int64(st, 3);
+    db->last_seq = sqlite3_column_int64(st, 0);
+    add_event(db, read_key(st, 1), db->last_seq)->nmarkers = (unsigned)sqlite3_column_int64(st, 3);
     return true;
 }
 
-static bool load_last_mark(void *ctx, struct sqlite3_stmt *st)
+static bool load_last_marker(void *ctx, struct sqlite3_stmt *st)
 {
     struct kap_alert_db *db = ctx;
-    db->last_place = KAP_MAX(db->last_place, sqlite3_column_int64(st, 0));
+    db->last_seq = KAP_MAX(db->last_seq, sqlite3_column_int64(st, 0));
     return true;
 }
 
-static enum kap_status load_places(struct kap_alert_db *db, struct kap_error *err)
+static enum kap_status load_sequence_numbers(struct kap_alert_db *db, struct kap_error *err)
 {
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db),
                         "SELECT place, hi, lo,"
                         " (SELECT ifnull(max(seq) % 256 + 1, 0) FROM mark WHERE seq"
                         " BETWEEN place * 256 AND place * 256 + 255)"
                         " FROM event ORDER BY place",
-                        NULL, 0, load_place, db, err));
+                        NULL, 0, load_event_seq, db, err));
     return kap_db_read(kap_write_behind_db(db->db), "SELECT ifnull(max(seq), 0) / 256 FROM mark", NULL, 0,
-                       load_last_mark, db, err);
+                       load_last_marker, db, err);
 }
 
 enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **ret, struct kap_error *err)
@@ -178,7 +178,7 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
      * and not the rows that were lost. */
     if (kap_damage_count() != reports)
         kap_alert_db_drop_topic(a, KAP_STR(""));
-    const enum kap_status status = load_places(a, err);
+    const enum kap_status status = load_sequence_numbers(a, err);
     if (status != KAP_OK) {
         kap_alert_db_close(a);
         return status;
@@ -203,35 +203,35 @@ void kap_alert_db_close(struct kap_alert_db *db)
 /* ---- load ---- */
 
 struct load {
-    const struct kap_alert_db_loader *to;
+    const struct kap_alert_db_loader *loader;
     struct kap_map *done; /* deliveries: keys of events with handlers behind them */
 };
 
-static void done_key(struct kap_buf *key, struct kap_alert_key event, struct kap_str handler)
+static void make_delivery_key(struct kap_buf *key, struct kap_alert_key event, struct kap_str handler)
 {
     kap_buf_reset(key);
     kap_buf_add(key, key_bytes(&event));
     kap_buf_add(key, handler);
 }
 
-static void is_done(const struct load *l, struct kap_alert_key key, struct kap_str handler)
+static void add_ended_delivery(const struct load *l, struct kap_alert_key key, struct kap_str handler)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    done_key(&b, key, handler);
+    make_delivery_key(&b, key, handler);
     kap_map_put(l->done, kap_buf_str(&b), l->done);
 }
 
-static bool load_mark(void *ctx, struct sqlite3_stmt *st)
+static bool load_marker(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
-    is_done(l, key_of(st, 0), kap_db_column(st, 2));
+    add_ended_delivery(l, read_key(st, 0), kap_db_column(st, 2));
     return true;
 }
 
 static bool load_event(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
-    const struct kap_alert_key key = key_of(st, 0);
+    const struct kap_alert_key key = read_key(st, 0);
     struct kap_str left = kap_db_column(st, 4);
     struct kap_str *pending = NULL;
     size_t n = 0, cap = 0;
@@ -240,13 +240,13 @@ static bool load_event(void *ctx, struct sqlite3_stmt *st)
         const struct kap_str handler = kap_strn(left.p, strnlen(left.p, left.n));
         const size_t used = KAP_MIN(handler.n + 1, left.n);
         left = kap_strn(left.p + used, left.n - used);
-        done_key(&b, key, handler);
+        make_delivery_key(&b, key, handler);
         if (kap_map_get(l->done, kap_buf_str(&b)))
             continue;
         KAP_GROW(pending, cap, n + 1);
         pending[n++] = handler;
     }
-    l->to->event(l->to->ctx, key, kap_db_column(st, 2), kap_db_column(st, 3), pending, n);
+    l->loader->event(l->loader->ctx, key, kap_db_column(st, 2), kap_db_column(st, 3), pending, n);
     kap_free(pending);
     return true;
 }
@@ -254,8 +254,8 @@ static bool load_event(void *ctx, struct sqlite3_stmt *st)
 static bool load_state(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
-    l->to->state(l->to->ctx, kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
-                 kap_db_column(st, 3));
+    l->loader->state(l->loader->ctx, kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
+                     kap_db_column(st, 3));
     return true;
 }
 
@@ -267,15 +267,15 @@ static bool load_dead(void *ctx, struct sqlite3_stmt *st)
                                            .handler = kap_db_column(st, 2),
                                            .error = kap_db_column(st, 3),
                                            .blob = kap_db_column(st, 4) };
-    if (l->to->dead)
-        l->to->dead(l->to->ctx, &letter);
+    if (l->loader->dead)
+        l->loader->dead(l->loader->ctx, &letter);
     return true;
 }
 
 static enum kap_status load_all(struct kap_alert_db *db, struct load *l, struct kap_error *err)
 {
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT hi, lo, handler FROM mark ORDER BY seq", NULL, 0,
-                        load_mark, l, err));
+                        load_marker, l, err));
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT hi, lo, meta, blob, handlers FROM event ORDER BY place",
                         NULL, 0, load_event, l, err));
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT topic, id, stamp, blob FROM state ORDER BY topic, id",
@@ -288,8 +288,8 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
                                   struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
-    KAP_TRY(kap_write_behind_settle(db->db, err));
-    struct load l = { .to = loader, .done = kap_map_new() };
+    KAP_TRY(kap_write_behind_apply_all(db->db, err));
+    struct load l = { .loader = loader, .done = kap_map_new() };
     const enum kap_status status = load_all(db, &l, err);
     kap_map_free(l.done);
     return status;
@@ -299,104 +299,105 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
 
 /* What waiting operations are called: "e" and the place of an event, "m" and the number of a mark, "s" and the topic and ID
  * of a state. */
-struct number_name {
+struct operation_name {
     char kind;
     int64_t number;
 } __attribute__((packed));
 
-static struct kap_str name_of(const struct number_name *name)
+static struct kap_str name_bytes(const struct operation_name *name)
 {
     return kap_strn((const char *)name, sizeof *name);
 }
 
 /* True: it does not come to the file. */
-static bool take_back(struct kap_alert_db *db, char kind, int64_t number)
+static bool cancel_operation(struct kap_alert_db *db, char kind, int64_t number)
 {
-    return kap_write_behind_take_back(db->db, name_of(&(struct number_name){ kind, number }));
+    return kap_write_behind_cancel(db->db, name_bytes(&(struct operation_name){ kind, number }));
 }
 
 void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
                             const struct kap_str *handlers, size_t nhandlers, kap_db_done_fn done, void *ctx,
                             uint64_t token)
 {
-    struct stored *s = find_event(db, key);
+    struct stored_event *s = find_event(db, key);
     const bool is_new = !s;
     if (is_new)
-        s = add_event(db, key, ++db->last_place);
+        s = add_event(db, key, ++db->last_seq);
     KAP_AUTO_BUF struct kap_buf pending = { 0 };
     for (size_t i = 0; i < nhandlers; i++) {
         kap_buf_add(&pending, handlers[i]);
         kap_buf_addc(&pending, '\0');
     }
     const struct kap_db_value event[] = {
-        kap_db_int(s->place), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
-        kap_db_blob(meta),    kap_db_blob(blob),           kap_db_blob(kap_buf_str(&pending)),
+        kap_db_int(s->seq), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
+        kap_db_blob(meta),  kap_db_blob(blob),           kap_db_blob(kap_buf_str(&pending)),
     };
     const struct kap_db_step step = { PUT_EVENT, 6, event };
-    const struct number_name name = { 'e', s->place };
+    const struct operation_name name = { 'e', s->seq };
     const struct kap_db_operation put = {
-        .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token
+        .steps = &step, .n = 1, .name = name_bytes(&name), .done = done, .ctx = ctx, .token = token
     };
     s->has_row |= !kap_write_behind_run(db->db, &put) && !is_new;
 }
 
 /* Number of the next mark of the event. */
-static int64_t number_mark(struct kap_alert_db *db, struct kap_alert_key key)
+static int64_t next_marker_number(struct kap_alert_db *db, struct kap_alert_key key)
 {
-    struct stored *s = find_event(db, key);
-    if (!s || s->nmarks == MARKS_OF_EVENT)
-        return ++db->last_place * MARKS_OF_EVENT;
-    return s->place * MARKS_OF_EVENT + s->nmarks++;
+    struct stored_event *s = find_event(db, key);
+    if (!s || s->nmarkers == MARKERS_PER_EVENT)
+        return ++db->last_seq * MARKERS_PER_EVENT;
+    return s->seq * MARKERS_PER_EVENT + s->nmarkers++;
 }
 
-void kap_alert_db_done(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str handler, int64_t wall_ns,
-                       kap_db_done_fn done, void *ctx, uint64_t token)
+void kap_alert_db_mark_done(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str handler, int64_t wall_ns,
+                            kap_db_done_fn done, void *ctx, uint64_t token)
 {
-    const int64_t number = number_mark(db, key);
-    const struct kap_db_value mark[] = { kap_db_int(number), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
-                                         kap_db_text(handler), kap_db_int(wall_ns) };
-    const struct kap_db_step step = { PUT_MARK, 5, mark };
-    const struct number_name name = { 'm', number };
+    const int64_t number = next_marker_number(db, key);
+    const struct kap_db_value marker[] = { kap_db_int(number), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
+                                           kap_db_text(handler), kap_db_int(wall_ns) };
+    const struct kap_db_step step = { PUT_MARKER, 5, marker };
+    const struct operation_name name = { 'm', number };
     kap_write_behind_run(
         db->db, &(struct kap_db_operation){
-                    .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token });
+                    .steps = &step, .n = 1, .name = name_bytes(&name), .done = done, .ctx = ctx, .token = token });
 }
 
 /* Owned; NULL: there is none. */
-static struct stored *take_event(struct kap_alert_db *db, struct kap_alert_key key)
+static struct stored_event *remove_event(struct kap_alert_db *db, struct kap_alert_key key)
 {
     return kap_map_del(db->events, key_bytes(&key));
 }
 
 /* True: the file, or the log at least, has some of them. */
-static bool take_back_marks(struct kap_alert_db *db, const struct stored *s, unsigned first)
+static bool cancel_markers(struct kap_alert_db *db, const struct stored_event *s, unsigned first)
 {
     bool some_stay = false;
-    for (unsigned i = first; i < s->nmarks; i++)
-        some_stay |= !take_back(db, 'm', s->place * MARKS_OF_EVENT + i);
+    for (unsigned i = first; i < s->nmarkers; i++)
+        some_stay |= !cancel_operation(db, 'm', s->seq * MARKERS_PER_EVENT + i);
     return some_stay;
 }
 
 void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool is_marked)
 {
-    KAP_AUTO_FREE struct stored *s = take_event(db, key);
+    KAP_AUTO_FREE struct stored_event *s = remove_event(db, key);
     if (!s)
         return;
-    const int64_t number = s->place * MARKS_OF_EVENT;
-    const struct kap_db_value place = kap_db_int(s->place);
-    const struct kap_db_value marks[] = { kap_db_int(number), kap_db_int(number + MARKS_OF_EVENT - 1) };
+    const int64_t number = s->seq * MARKERS_PER_EVENT;
+    const struct kap_db_value seq = kap_db_int(s->seq);
+    const struct kap_db_value marker_range[] = { kap_db_int(number), kap_db_int(number + MARKERS_PER_EVENT - 1) };
     struct kap_db_step steps[2];
     size_t n = 0;
-    if (!take_back(db, 'e', s->place) || s->has_row)
-        steps[n++] = (struct kap_db_step){ DROP_EVENT, 1, &place };
-    if (is_marked && take_back_marks(db, s, 0))
-        steps[n++] = (struct kap_db_step){ DROP_MARKS, 2, marks };
+    if (!cancel_operation(db, 'e', s->seq) || s->has_row)
+        steps[n++] = (struct kap_db_step){ DROP_EVENT, 1, &seq };
+    if (is_marked && cancel_markers(db, s, 0))
+        steps[n++] = (struct kap_db_step){ DROP_MARKERS, 2, marker_range };
     if (n)
-        run(db, steps, n);
+        queue_steps(db, steps, n);
 }
 
 /* It takes the place of what is still to be done with that state. */
-static void run_named(struct kap_alert_db *db, const struct kap_db_step *step, struct kap_str topic, struct kap_str id)
+static void queue_state_change(struct kap_alert_db *db, const struct kap_db_step *step, struct kap_str topic,
+                               struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_buf_addc(&name, 's');
@@ -412,19 +413,19 @@ void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struc
     const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id), kap_db_int((int64_t)stamp),
                                            kap_db_blob(blob) };
     const struct kap_db_step step = { PUT_STATE, 4, values };
-    run_named(db, &step, topic, id);
+    queue_state_change(db, &step, topic, id);
 }
 
 void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id)
 {
     const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id) };
-    run_named(db, &(struct kap_db_step){ DROP_STATE, 2, values }, topic, id);
+    queue_state_change(db, &(struct kap_db_step){ DROP_STATE, 2, values }, topic, id);
 }
 
 void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic)
 {
     const struct kap_db_value value = kap_db_text(topic);
-    run(db, &(struct kap_db_step){ DROP_STATES, 1, &value }, 1);
+    queue_steps(db, &(struct kap_db_step){ DROP_STATES, 1, &value }, 1);
 }
 
 void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead *letter)
@@ -432,28 +433,29 @@ void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead 
     const struct kap_db_value values[] = { kap_db_int((int64_t)letter->id), kap_db_int(letter->time_ns),
                                            kap_db_text(letter->handler), kap_db_text(letter->error),
                                            kap_db_blob(letter->blob) };
-    run(db, &(struct kap_db_step){ PUT_DEAD, 5, values }, 1);
+    queue_steps(db, &(struct kap_db_step){ PUT_DEAD, 5, values }, 1);
 }
 
 void kap_alert_db_drop_dead(struct kap_alert_db *db, uint64_t id)
 {
     const struct kap_db_value value = kap_db_int((int64_t)id);
-    run(db, &(struct kap_db_step){ DROP_DEAD, 1, &value }, 1);
+    queue_steps(db, &(struct kap_db_step){ DROP_DEAD, 1, &value }, 1);
 }
 
-static bool take_blob(void *ctx, struct sqlite3_stmt *st)
+static bool append_blob(void *ctx, struct sqlite3_stmt *st)
 {
     kap_buf_add(ctx, kap_db_column(st, 0));
     return false;
 }
 
-enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, struct kap_buf *ret, struct kap_error *err)
+enum kap_status kap_alert_db_read_dead_event(struct kap_alert_db *db, uint64_t id, struct kap_buf *ret,
+                                             struct kap_error *err)
 {
     const struct kap_db_value value = kap_db_int((int64_t)id);
     const size_t before = ret->n;
-    KAP_TRY(kap_write_behind_settle(db->db, err));
-    KAP_TRY(
-        kap_db_read(kap_write_behind_db(db->db), "SELECT blob FROM dead WHERE id = ?", &value, 1, take_blob, ret, err));
+    KAP_TRY(kap_write_behind_apply_all(db->db, err));
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT blob FROM dead WHERE id = ?", &value, 1, append_blob, ret,
+                        err));
     if (ret->n == before)
         return kap_fail(err, KAP_ENOTFOUND, "dead letter %llu is not in the store", (unsigned long long)id);
     return KAP_OK;
@@ -464,17 +466,17 @@ enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *er
     return kap_write_behind_flush(db->db, err);
 }
 
-bool kap_alert_db_failing(const struct kap_alert_db *db)
+bool kap_alert_db_is_failing(const struct kap_alert_db *db)
 {
-    return kap_write_behind_failing(db->db);
+    return kap_write_behind_is_failing(db->db);
 }
 
 bool kap_alert_db_has_queued(struct kap_alert_db *db)
 {
-    return kap_lagging_task_has_queued(db->db);
+    return kap_write_behind_has_queued(db->db);
 }
 
-double kap_alert_db_fill(const struct kap_alert_db *db)
+double kap_alert_db_queue_usage(const struct kap_alert_db *db)
 {
-    return kap_write_behind_fill(db->db);
+    return kap_write_behind_queue_usage(db->db);
 }

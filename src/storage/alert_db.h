@@ -40,8 +40,8 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
 void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
                             const struct kap_str *handlers, size_t nhandlers, kap_db_done_fn done, void *ctx,
                             uint64_t token);
-void kap_alert_db_done(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str handler, int64_t wall_ns,
-                       kap_db_done_fn done, void *ctx, uint64_t token);
+void kap_alert_db_mark_done(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str handler, int64_t wall_ns,
+                            kap_db_done_fn done, void *ctx, uint64_t token);
 /* The event is complete: nothing of it stays. `is_marked`: deliveries of it were marked as
  * done. */
 void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool is_marked);
@@ -52,13 +52,13 @@ void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic);
 void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead *letter);
 void kap_alert_db_drop_dead(struct kap_alert_db *db, uint64_t id);
 /* Appends its event. KAP_ENOTFOUND. */
-enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, struct kap_buf *ret,
-                                       struct kap_error *err);
+enum kap_status kap_alert_db_read_dead_event(struct kap_alert_db *db, uint64_t id, struct kap_buf *ret,
+                                             struct kap_error *err);
 /* Waits until everything so far is durable. */
 enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err);
-/* Nothing can be written at present, see kap_write_behind_failing(). */
-bool kap_alert_db_failing(const struct kap_alert_db *db);
-bool kap_alert_db_has_queued(struct kap_alert_db *db);   /* see kap_lagging_task_has_queued() */
-double kap_alert_db_fill(const struct kap_alert_db *db); /* see kap_write_behind_fill() */
+/* Nothing can be written at present, see kap_write_behind_is_failing(). */
+bool kap_alert_db_is_failing(const struct kap_alert_db *db);
+bool kap_alert_db_has_queued(struct kap_alert_db *db);          /* see kap_write_behind_has_queued() */
+double kap_alert_db_queue_usage(const struct kap_alert_db *db); /* see kap_write_behind_queue_usage() */
 
 #endif

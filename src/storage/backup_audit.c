@@ -4,9 +4,9 @@
 
 #include <sqlite3.h>
 
-#define CREATE "CREATE TABLE IF NOT EXISTS audit (time INTEGER NOT NULL, record BLOB NOT NULL)"
+#define CREATE_TABLE "CREATE TABLE IF NOT EXISTS audit (time INTEGER NOT NULL, record BLOB NOT NULL)"
 
-static enum kap_status finish(sqlite3 *db, int code, const char *what, struct kap_error *err)
+static enum kap_status close_with_status(sqlite3 *db, int code, const char *what, struct kap_error *err)
 {
     sqlite3_close(db);
     return code == SQLITE_OK ? KAP_OK
@@ -28,7 +28,7 @@ enum kap_status kap_backup_audit_write(const char *path, struct kap_journal *aud
     sqlite3_stmt *insert = NULL;
     int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
     if (code == SQLITE_OK)
-        code = sqlite3_exec(db, "BEGIN; DROP TABLE IF EXISTS audit;" CREATE, NULL, NULL, NULL);
+        code = sqlite3_exec(db, "BEGIN; DROP TABLE IF EXISTS audit;" CREATE_TABLE, NULL, NULL, NULL);
     if (code == SQLITE_OK)
         code = sqlite3_prepare_v2(db, "INSERT INTO audit (time, record) VALUES (?,?)", -1, &insert, NULL);
     if (code == SQLITE_OK) {
@@ -37,35 +37,35 @@ enum kap_status kap_backup_audit_write(const char *path, struct kap_journal *aud
     }
     if (code == SQLITE_OK)
         code = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
-    return finish(db, code, "written to the backup", err);
+    return close_with_status(db, code, "written to the backup", err);
 }
 
-static bool note_record(void *ctx, int64_t time_ns, struct kap_str record)
+static bool add_record_hash(void *ctx, int64_t time_ns, struct kap_str record)
 {
     const uint64_t hash = kap_str_hash(record);
     return kap_map_put(ctx, kap_strn((const char *)&hash, sizeof hash), ctx) == NULL;
 }
 
-static bool note_known(void *ctx, int64_t time_ns, struct kap_str record)
+static bool on_journal_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    (void)note_record(ctx, time_ns, record);
+    (void)add_record_hash(ctx, time_ns, record);
     return true;
 }
 
-static enum kap_status add_rows(sqlite3_stmt *rows, struct kap_journal *audit, struct kap_error *err)
+static enum kap_status restore_rows(sqlite3_stmt *rows, struct kap_journal *audit, struct kap_error *err)
 {
     enum kap_status st = KAP_OK;
-    struct kap_map *known = kap_map_new();
-    kap_journal_read(audit, 0, note_known, known);
+    struct kap_map *hashes = kap_map_new();
+    kap_journal_read(audit, 0, on_journal_record, hashes);
     while (st == KAP_OK && sqlite3_step(rows) == SQLITE_ROW) {
         const char *bytes = sqlite3_column_blob(rows, 1);
         const struct kap_str record = kap_strn(bytes, (size_t)sqlite3_column_bytes(rows, 1));
-        if (record.n == 0 || !note_record(known, 0, record))
+        if (record.n == 0 || !add_record_hash(hashes, 0, record))
             continue;
         (void)kap_journal_add(audit, sqlite3_column_int64(rows, 0), record);
         st = kap_journal_flush(audit, err);
     }
-    kap_map_free(known);
+    kap_map_free(hashes);
     return st;
 }
 
@@ -76,15 +76,15 @@ enum kap_status kap_backup_audit_restore(const char *path, struct kap_journal *a
     enum kap_status st = KAP_OK;
     int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
     if (code == SQLITE_OK)
-        code = sqlite3_exec(db, CREATE, NULL, NULL, NULL);
+        code = sqlite3_exec(db, CREATE_TABLE, NULL, NULL, NULL);
     if (code == SQLITE_OK)
         code = sqlite3_prepare_v2(db, "SELECT time, record FROM audit ORDER BY time", -1, &rows, NULL);
     if (code == SQLITE_OK) {
-        st = add_rows(rows, audit, err);
+        st = restore_rows(rows, audit, err);
         code = sqlite3_finalize(rows);
     }
     if (code == SQLITE_OK && st == KAP_OK)
         code = sqlite3_exec(db, "DROP TABLE audit", NULL, NULL, NULL);
-    const enum kap_status read = finish(db, code, "read from the backup", err);
+    const enum kap_status read = close_with_status(db, code, "read from the backup", err);
     return read != KAP_OK ? read : st;
 }

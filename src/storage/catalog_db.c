@@ -121,8 +121,8 @@ enum kap_status kap_catalog_db_load(struct kap_catalog_db *db,
     return KAP_OK;
 }
 
-static void run(struct kap_catalog_db *db, size_t statement, const struct kap_db_value *values, size_t n,
-                kap_db_done_fn done, void *ctx, uint64_t token)
+static void queue_statement(struct kap_catalog_db *db, size_t statement, const struct kap_db_value *values, size_t n,
+                            kap_db_done_fn done, void *ctx, uint64_t token)
 {
     const struct kap_db_step step = { statement, n, values };
     const struct kap_db_operation op = { .steps = &step, .n = 1, .done = done, .ctx = ctx, .token = token };
@@ -137,28 +137,28 @@ void kap_catalog_db_put(struct kap_catalog_db *db, const struct kap_catalog_row 
         kap_db_int(row->deleted), kap_db_int(row->foreign), kap_db_int((int64_t)row->stamp),
         kap_db_text(row->origin),
     };
-    run(db, PUT, values, KAP_COUNT(values), done, ctx, token);
+    queue_statement(db, PUT, values, KAP_COUNT(values), done, ctx, token);
 }
 
 void kap_catalog_db_forget(struct kap_catalog_db *db, int kind, struct kap_str id)
 {
     const struct kap_db_value values[] = { kap_db_int(kind), kap_db_text(id) };
-    run(db, FORGET, values, KAP_COUNT(values), NULL, NULL, 0);
+    queue_statement(db, FORGET, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
 void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark)
 {
     const struct kap_db_value values[] = { kap_db_text(KAP_STR("watermark")), kap_db_int((int64_t)watermark) };
-    run(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
+    queue_statement(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
 void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete)
 {
     const struct kap_db_value values[] = { kap_db_text(KAP_STR("incomplete")), kap_db_int(is_incomplete) };
-    run(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
+    queue_statement(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
-static bool note_row(void *ctx, struct sqlite3_stmt *st)
+static bool set_found(void *ctx, struct sqlite3_stmt *st)
 {
     *(bool *)ctx = true;
     return false;
@@ -166,29 +166,29 @@ static bool note_row(void *ctx, struct sqlite3_stmt *st)
 
 bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db)
 {
-    bool is = false;
-    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = 'incomplete' AND value", NULL, 0, note_row, &is,
-                      NULL);
-    return is;
+    bool is_incomplete = false;
+    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = 'incomplete' AND value", NULL, 0, set_found,
+                      &is_incomplete, NULL);
+    return is_incomplete;
 }
 
-void kap_catalog_db_backup(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns)
+void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns)
 {
     const struct kap_db_value values[] = {
         kap_db_int(row->kind),           kap_db_text(row->id), kap_db_blob(row->blob), kap_db_text(row->origin),
         kap_db_int((int64_t)row->stamp), kap_db_int(wall_ns),
     };
-    run(db, BACKUP, values, KAP_COUNT(values), NULL, NULL, 0);
+    queue_statement(db, BACKUP, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
-struct backups {
+struct replaced_listing {
     void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns);
     void *ctx;
 };
 
-static bool backup_row(void *ctx, struct sqlite3_stmt *st)
+static bool load_replaced_row(void *ctx, struct sqlite3_stmt *st)
 {
-    const struct backups *b = ctx;
+    const struct replaced_listing *b = ctx;
     const struct kap_catalog_row row = {
         .kind = sqlite3_column_int(st, 0),
         .id = kap_db_column(st, 1),
@@ -200,13 +200,13 @@ static bool backup_row(void *ctx, struct sqlite3_stmt *st)
     return true;
 }
 
-enum kap_status kap_catalog_db_backups(struct kap_catalog_db *db,
-                                       void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns),
-                                       void *ctx, struct kap_error *err)
+enum kap_status kap_catalog_db_list_replaced(struct kap_catalog_db *db,
+                                             void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns),
+                                             void *ctx, struct kap_error *err)
 {
-    struct backups b = { .row = row, .ctx = ctx };
+    struct replaced_listing b = { .row = row, .ctx = ctx };
     return kap_db_read(db->db, "SELECT kind, id, blob, origin, stamp, time FROM backup ORDER BY time, kind, id", NULL,
-                       0, backup_row, &b, err);
+                       0, load_replaced_row, &b, err);
 }
 
 enum kap_status kap_catalog_db_flush(struct kap_catalog_db *db, struct kap_error *err)

@@ -32,10 +32,10 @@ void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark)
 void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete);
 bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db);
 /* What a merge replaced, kept for the user. */
-void kap_catalog_db_backup(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns);
-enum kap_status kap_catalog_db_backups(struct kap_catalog_db *db,
-                                       void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns),
-                                       void *ctx, struct kap_error *err);
+void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns);
+enum kap_status kap_catalog_db_list_replaced(struct kap_catalog_db *db,
+                                             void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns),
+                                             void *ctx, struct kap_error *err);
 enum kap_status kap_catalog_db_flush(struct kap_catalog_db *db, struct kap_error *err);
 enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path, struct kap_error *err);
 

@@ -38,7 +38,7 @@ void kap_damage_begin(const char *folder)
     snprintf(data_dir, sizeof data_dir, "%s", folder ? folder : "");
 }
 
-static char *damaged_folder(void)
+static char *make_folder_path(void)
 {
     return kap_asprintf("%s/damaged", data_dir);
 }
@@ -53,7 +53,7 @@ struct notes {
     size_t n, cap;
 };
 
-static int by_time(const void *a, const void *b)
+static int compare_note_times(const void *a, const void *b)
 {
     const struct note *x = a, *y = b;
     if (x->at.tv_sec != y->at.tv_sec)
@@ -79,7 +79,7 @@ static struct notes list_notes(const char *folder)
     }
     closedir(dir);
     if (all.n)
-        qsort(all.v, all.n, sizeof *all.v, by_time);
+        qsort(all.v, all.n, sizeof *all.v, compare_note_times);
     return all;
 }
 
@@ -124,7 +124,7 @@ void kap_damage_each(void (*fn)(void *ctx, const char *text), void *ctx)
 {
     if (!data_dir[0])
         return;
-    KAP_AUTO_FREE char *folder = damaged_folder();
+    KAP_AUTO_FREE char *folder = make_folder_path();
     struct notes all = list_notes(folder);
     for (size_t i = 0; i < all.n; i++) {
         char line[NOTE_BYTES];
@@ -158,41 +158,41 @@ static uint64_t hash_file(const char *path)
     return hash;
 }
 
-static const char *within_data_dir(const char *path)
+static const char *strip_data_dir(const char *path)
 {
     const size_t n = strlen(data_dir);
     return n && strncmp(path, data_dir, n) == 0 && path[n] == '/' ? path + n + 1 : path;
 }
 
 /* "FOLDER/audit-00000001.journal.5f0c21aa" */
-static char *copy_path(const char *folder, const char *path)
+static char *make_copy_path(const char *folder, const char *path)
 {
     char name[NAME_BYTES];
-    snprintf(name, sizeof name, "%s", within_data_dir(path));
+    snprintf(name, sizeof name, "%s", strip_data_dir(path));
     for (char *slash = name; (slash = strchr(slash, '/'));)
         *slash = '-';
     return kap_asprintf("%s/%s.%08x", folder, name + (name[0] == '-'), (unsigned)hash_file(path));
 }
 
 /* Returns whether the file is gone. */
-static bool report(const char *path, bool moves, const char *loss)
+static bool report_file(const char *path, bool should_move, const char *loss)
 {
     char now[32];
     struct tm tm;
-    KAP_AUTO_FREE char *folder = damaged_folder(), *copy = copy_path(folder, path);
+    KAP_AUTO_FREE char *folder = make_folder_path(), *copy = make_copy_path(folder, path);
     bool is_kept = false;
     nreports++;
     if (data_dir[0] && kap_make_folder(folder, 0700, NULL) == KAP_OK) {
         delete_oldest(folder);
-        is_kept = (moves && rename(path, copy) == 0) || kap_file_copy(path, copy, NULL) == KAP_OK;
+        is_kept = (should_move && rename(path, copy) == 0) || kap_file_copy(path, copy, NULL) == KAP_OK;
     }
     kap_log(KAP_LOG_ERROR, "store", "a file is damaged", kap_kv_s("file", path), kap_kv_s("loss", loss),
             kap_kv_s("copy", is_kept ? copy : "none"));
     strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){ time(NULL) }, &tm));
-    KAP_AUTO_FREE char *text = kap_asprintf("%s was found damaged at %s: %s", within_data_dir(path), now, loss);
+    KAP_AUTO_FREE char *text = kap_asprintf("%s was found damaged at %s: %s", strip_data_dir(path), now, loss);
     if (data_dir[0])
         write_note(copy, text);
-    if (moves && is_kept)
+    if (should_move && is_kept)
         (void)unlink(path); /* it is on another file system, and was copied */
     return access(path, F_OK) != 0 && errno == ENOENT;
 }
@@ -204,7 +204,7 @@ void kap_damage_copy(const char *path, const char *fmt, ...)
     va_start(ap, fmt);
     kap_buf_vaddf(&loss, fmt, ap);
     va_end(ap);
-    report(path, false, loss.p ? loss.p : "");
+    report_file(path, false, loss.p ? loss.p : "");
 }
 
 bool kap_damage_move(const char *path, const char *fmt, ...)
@@ -214,5 +214,5 @@ bool kap_damage_move(const char *path, const char *fmt, ...)
     va_start(ap, fmt);
     kap_buf_vaddf(&loss, fmt, ap);
     va_end(ap);
-    return report(path, true, loss.p ? loss.p : "");
+    return report_file(path, true, loss.p ? loss.p : "");
 }

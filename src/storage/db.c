@@ -21,10 +21,10 @@
 enum {
     QUEUE_BYTES = 64 << 20,
     GROUP_OPERATIONS = 1024,
-    RETRY_MS = 250,     /* while nothing can be written */
-    SYNC_BEHIND_MS = 8, /* a group is written at once, and the sync itself takes a little */
+    RETRY_MS = 250,    /* while nothing can be written */
+    SYNC_DELAY_MS = 8, /* a group is written at once, and the sync itself takes a little */
     /* without anything to do: the log is emptied, and SQLite's pages are given back. It reads them again in milliseconds */
-    REST_AFTER_MS = 500,
+    IDLE_AFTER_MS = 500,
 };
 
 /* Its values and their bytes stand behind the steps. */
@@ -45,22 +45,22 @@ struct kap_db {
     sqlite3 *sqlite;
     sqlite3_stmt **statements;
     int wal_fd;
-    bool no_room; /* the disk did not take a step; the writer's */
+    bool is_disk_full; /* the disk did not take a step; the writer's */
     pthread_t thread;
-    bool started;
+    bool has_thread;
 
     kap_mutex connection; /* who uses `sqlite` */
     kap_mutex lock;       /* all below */
-    pthread_cond_t work, room, idle;
+    pthread_cond_t work, space, idle;
     struct operation *first, **last;
-    size_t queued, queued_bytes, in_work;
-    bool unsynced; /* something that is committed */
-    bool lazy;     /* synced on request only */
+    size_t queued, queued_bytes, in_progress;
+    bool has_unsynced;     /* something that is committed */
+    bool syncs_on_request; /* synced on request only */
     bool sync_wanted;
-    bool holds_pages; /* SQLite has read or written some */
-    bool closing;
-    _Atomic bool failing; /* nothing can be written; read without the lock */
-    uint64_t failures_seen;
+    bool has_cached_pages; /* SQLite has read or written some */
+    bool is_closing;
+    _Atomic bool is_failing; /* nothing can be written; read without the lock */
+    uint64_t failures_since_flush;
     struct kap_db_stats stats;
 };
 
@@ -98,7 +98,7 @@ static enum kap_status query_int(struct kap_db *db, const char *sql, int64_t *re
 /* ---- open ---- */
 
 /* Stored checksums depend on this function, so it must not change. */
-static void sum_of_values(sqlite3_context *call, int n, sqlite3_value **values)
+static void compute_checksum(sqlite3_context *call, int n, sqlite3_value **values)
 {
     uint64_t sum = 0;
     for (int i = 0; i < n; i++) {
@@ -115,8 +115,8 @@ static void sum_of_values(sqlite3_context *call, int n, sqlite3_value **values)
 
 int kap_db_define_sum(sqlite3 *sqlite)
 {
-    return sqlite3_create_function(sqlite, "kap_sum", -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, sum_of_values, NULL,
-                                   NULL);
+    return sqlite3_create_function(sqlite, "kap_sum", -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, compute_checksum,
+                                   NULL, NULL);
 }
 
 static enum kap_status migrate(struct kap_db *db, struct kap_error *err)
@@ -137,7 +137,7 @@ static enum kap_status migrate(struct kap_db *db, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status prepare(struct kap_db *db, struct kap_error *err)
+static enum kap_status prepare_statements(struct kap_db *db, struct kap_error *err)
 {
     db->statements = KAP_ARRAY(sqlite3_stmt *, db->schema->nstatements + 1);
     for (size_t i = 0; i < db->schema->nstatements; i++) {
@@ -150,28 +150,28 @@ static enum kap_status prepare(struct kap_db *db, struct kap_error *err)
 }
 
 /* SQLite gives the files beside a database the rights of the database. */
-static void keep_private(const char *path)
+static void make_files_private(const char *path)
 {
-    static const char *const beside[] = { "", "-wal", "-shm", "-journal" };
+    static const char *const suffixes[] = { "", "-wal", "-shm", "-journal" };
     const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0) /* if not, SQLite says why */
         close(fd);
-    for (size_t i = 0; i < KAP_COUNT(beside); i++) {
-        KAP_AUTO_FREE char *file = kap_asprintf("%s%s", path, beside[i]);
+    for (size_t i = 0; i < KAP_COUNT(suffixes); i++) {
+        KAP_AUTO_FREE char *file = kap_asprintf("%s%s", path, suffixes[i]);
         kap_make_private(file);
     }
 }
 
 /* Nothing shows that a log was emptied or cut between two frames, so it is kept short: such damage then costs only the
  * latest changes. If the disk is full, the log stays. */
-static void empty_log(struct kap_db *db)
+static void truncate_wal(struct kap_db *db)
 {
     (void)sqlite3_wal_checkpoint_v2(db->sqlite, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 }
 
 static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
 {
-    keep_private(db->path);
+    make_files_private(db->path);
     int code = sqlite3_open_v2(db->path, &db->sqlite,
                                SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX, NULL);
     if (code == SQLITE_OK)
@@ -181,13 +181,13 @@ static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
     sqlite3_extended_result_codes(db->sqlite, 0);
     KAP_TRY(exec(db, "PRAGMA locking_mode=EXCLUSIVE", "lock", err));
     KAP_TRY(exec(db, "PRAGMA journal_mode=WAL", "switch to WAL", err));
-    /* Commits reach the system at once and the disk behind sync_log(): SIGKILL loses nothing. */
+    /* Commits reach the system at once and the disk behind sync_wal(): SIGKILL loses nothing. */
     KAP_TRY(exec(db, "PRAGMA synchronous=NORMAL;PRAGMA wal_autocheckpoint=2000;PRAGMA cache_size=-16384", "configure",
                  err));
     KAP_TRY(exec(db, "BEGIN IMMEDIATE;COMMIT", "write", err));
     KAP_TRY(migrate(db, err));
-    empty_log(db);
-    return prepare(db, err);
+    truncate_wal(db);
+    return prepare_statements(db, err);
 }
 
 /* ---- a copy in memory ---- */
@@ -231,7 +231,7 @@ static enum kap_status open_copy(struct kap_db *db, struct kap_error *err)
     KAP_TRY(query_int(db, "PRAGMA user_version", &version, err));
     if (version != (int64_t)db->schema->nmigrations)
         return kap_fail(err, KAP_ESTATE, "%s is of another version", db->path);
-    return prepare(db, err);
+    return prepare_statements(db, err);
 }
 
 /* ---- the writer ---- */
@@ -265,7 +265,7 @@ static enum kap_status run_step(struct kap_db *db, const struct kap_db_step *ste
             code = sqlite3_step(st);
         while (code == SQLITE_ROW);
     const enum kap_status status = code == SQLITE_DONE ? KAP_OK : fail_sqlite(err, db->sqlite, code, db->path, "write");
-    db->no_room |= code == SQLITE_FULL || code == SQLITE_IOERR;
+    db->is_disk_full |= code == SQLITE_FULL || code == SQLITE_IOERR;
     sqlite3_reset(st);
     sqlite3_clear_bindings(st);
     return status;
@@ -284,48 +284,48 @@ static void run_operation(struct kap_db *db, struct operation *op, struct kap_er
 static enum kap_status write_group(struct kap_db *db, struct operation *group, struct kap_error *err)
 {
     kap_lock(&db->connection);
-    db->no_room = false;
-    enum kap_status whole = exec(db, "BEGIN IMMEDIATE", "begin", err);
-    for (struct operation *op = group; op && whole == KAP_OK; op = op->next) {
+    db->is_disk_full = false;
+    enum kap_status group_status = exec(db, "BEGIN IMMEDIATE", "begin", err);
+    for (struct operation *op = group; op && group_status == KAP_OK; op = op->next) {
         run_operation(db, op, err);
         /* A full disk may roll everything back by itself, and nothing else of the group fares better. */
-        if (db->no_room || sqlite3_get_autocommit(db->sqlite) != 0)
-            whole = op->status == KAP_OK ? KAP_EIO : op->status;
+        if (db->is_disk_full || sqlite3_get_autocommit(db->sqlite) != 0)
+            group_status = op->status == KAP_OK ? KAP_EIO : op->status;
     }
-    if (whole == KAP_OK)
-        whole = exec(db, "COMMIT", "commit", err);
-    if (whole != KAP_OK && sqlite3_get_autocommit(db->sqlite) == 0)
+    if (group_status == KAP_OK)
+        group_status = exec(db, "COMMIT", "commit", err);
+    if (group_status != KAP_OK && sqlite3_get_autocommit(db->sqlite) == 0)
         exec(db, "ROLLBACK", "roll back", NULL);
     kap_unlock(&db->connection);
-    return whole;
+    return group_status;
 }
 
 /* Takes those out that want an answer or were done. What is left of a group that could not be written is to be done
  * again. */
-static struct operation *answer(struct kap_db *db, struct operation **group, enum kap_status whole,
-                                const struct kap_error *err)
+static struct operation *finish_operations(struct kap_db *db, struct operation **group, enum kap_status group_status,
+                                           const struct kap_error *err)
 {
-    struct operation *answered = NULL, **at = group;
+    struct operation *finished = NULL, **at = group;
     while (*at) {
         struct operation *op = *at;
-        if (whole != KAP_OK && !op->done && !db->closing) {
+        if (group_status != KAP_OK && !op->done && !db->is_closing) {
             at = &op->next;
             continue;
         }
-        if (whole != KAP_OK)
-            op->status = whole;
+        if (group_status != KAP_OK)
+            op->status = group_status;
         if (op->done)
             op->done(op->ctx, op->token, op->status, op->status == KAP_OK ? NULL : err);
         *at = op->next;
-        op->next = answered;
-        answered = op;
+        op->next = finished;
+        finished = op;
     }
-    return answered;
+    return finished;
 }
 
 /* The space that one group needs. Checked when there is nothing to write, since SQLite reports a full disk only
  * then. */
-static enum kap_status probe(struct kap_db *db, struct kap_error *err)
+static enum kap_status probe_disk(struct kap_db *db, struct kap_error *err)
 {
     kap_lock(&db->connection);
     enum kap_status status = exec(db,
@@ -341,34 +341,34 @@ static enum kap_status probe(struct kap_db *db, struct kap_error *err)
 }
 
 /* Does a group; true: something was written. *group is what is left of it, *answered what can be given back. */
-static bool run_group(struct kap_db *db, struct operation **group, struct operation **answered)
+static bool run_group(struct kap_db *db, struct operation **group, struct operation **finished)
 {
     struct kap_error err = { 0 };
-    const bool any = *group;
-    enum kap_status whole = KAP_OK;
-    if (any)
-        whole = write_group(db, *group, &err);
-    else if (db->failing)
-        whole = probe(db, &err);
-    *answered = answer(db, group, whole, &err);
+    const bool has_operations = *group;
+    enum kap_status group_status = KAP_OK;
+    if (has_operations)
+        group_status = write_group(db, *group, &err);
+    else if (db->is_failing)
+        group_status = probe_disk(db, &err);
+    *finished = finish_operations(db, group, group_status, &err);
 
     uint64_t operations = 0, failures = 0;
-    for (const struct operation *op = *answered; op; op = op->next) {
+    for (const struct operation *op = *finished; op; op = op->next) {
         operations++;
         failures += op->status != KAP_OK;
     }
     kap_lock(&db->lock);
     db->stats.operations += operations;
     db->stats.failures += failures;
-    db->failures_seen += failures;
-    db->stats.commits += any && whole == KAP_OK;
-    db->failing = whole != KAP_OK;
+    db->failures_since_flush += failures;
+    db->stats.commits += has_operations && group_status == KAP_OK;
+    db->is_failing = group_status != KAP_OK;
     kap_unlock(&db->lock);
-    return any && whole == KAP_OK;
+    return has_operations && group_status == KAP_OK;
 }
 
 /* A failure counts as a failed write. */
-static bool sync_log(struct kap_db *db)
+static bool sync_wal(struct kap_db *db)
 {
     /* The log never takes locks of its own, so a second descriptor is safe (SQLite's locks sit on the main
      * file). */
@@ -377,7 +377,7 @@ static bool sync_log(struct kap_db *db)
     const bool is_synced = db->wal_fd < 0 || kap_sync_log_file(db->wal_fd, db->wal_path, &db->connection);
     kap_lock(&db->lock);
     db->stats.syncs++;
-    db->failing = db->failing || !is_synced;
+    db->is_failing = db->is_failing || !is_synced;
     kap_unlock(&db->lock);
     return is_synced;
 }
@@ -411,7 +411,7 @@ static void free_group(struct operation *op)
 }
 
 /* They come before all that was queued since. With the lock held. */
-static void put_back(struct kap_db *db, struct operation *kept)
+static void requeue(struct kap_db *db, struct operation *kept)
 {
     if (!kept)
         return;
@@ -424,7 +424,7 @@ static void put_back(struct kap_db *db, struct operation *kept)
     db->first = kept;
 }
 
-static void count(const struct operation *op, size_t *n, size_t *bytes)
+static void count_operations(const struct operation *op, size_t *n, size_t *bytes)
 {
     for (*n = 0, *bytes = 0; op; op = op->next) {
         (*n)++;
@@ -440,12 +440,12 @@ static int64_t now_ns(void)
 }
 
 /* With the lock held, which is given back meanwhile. */
-static void give_back_pages(struct kap_db *db)
+static void release_cache(struct kap_db *db)
 {
-    db->holds_pages = false;
+    db->has_cached_pages = false;
     kap_unlock(&db->lock);
     kap_lock(&db->connection);
-    empty_log(db);
+    truncate_wal(db);
     sqlite3_db_release_memory(db->sqlite);
     kap_unlock(&db->connection);
     kap_lock(&db->lock);
@@ -455,57 +455,57 @@ static void give_back_pages(struct kap_db *db)
  * lock held. */
 static void wait_for_work(struct kap_db *db, int64_t sync_at_ns, int64_t retry_at_ns)
 {
-    while (!db->closing && !db->sync_wanted) {
+    while (!db->is_closing && !db->sync_wanted) {
         int64_t until_ns = sync_at_ns;
-        if (db->failing)
+        if (db->is_failing)
             until_ns = KAP_MIN(until_ns, retry_at_ns);
         else if (db->first)
             return;
-        const bool rests = until_ns == INT64_MAX;
-        if (rests && !db->holds_pages) {
+        const bool is_idle = until_ns == INT64_MAX;
+        if (is_idle && !db->has_cached_pages) {
             kap_cond_wait(&db->work, &db->lock);
             continue;
         }
-        if (rests)
-            until_ns = now_ns() + REST_AFTER_MS * KAP_MS;
+        if (is_idle)
+            until_ns = now_ns() + IDLE_AFTER_MS * KAP_MS;
         else if (until_ns <= now_ns())
             return;
         const struct timespec t = { until_ns / KAP_S, until_ns % KAP_S };
-        if (kap_cond_wait_until(&db->work, &db->lock, &t) == ETIMEDOUT && rests)
-            give_back_pages(db);
+        if (kap_cond_wait_until(&db->work, &db->lock, &t) == ETIMEDOUT && is_idle)
+            release_cache(db);
     }
 }
 
-static void *writer(void *arg)
+static void *run_writer(void *arg)
 {
     struct kap_db *db = arg;
     int64_t sync_at_ns = INT64_MAX, retry_at_ns = 0;
     kap_lock(&db->lock);
     for (;;) {
-        wait_for_work(db, db->lazy ? INT64_MAX : sync_at_ns, retry_at_ns);
-        if (!db->first && db->closing)
+        wait_for_work(db, db->syncs_on_request ? INT64_MAX : sync_at_ns, retry_at_ns);
+        if (!db->first && db->is_closing)
             break;
-        struct operation *group = take_group(db, &db->in_work), *answered = NULL;
+        struct operation *group = take_group(db, &db->in_progress), *finished = NULL;
         const bool sync_wanted = db->sync_wanted;
         db->sync_wanted = false;
         kap_unlock(&db->lock);
-        if ((group || db->failing) && run_group(db, &group, &answered) && sync_at_ns == INT64_MAX)
-            sync_at_ns = now_ns() + SYNC_BEHIND_MS * KAP_MS;
+        if ((group || db->is_failing) && run_group(db, &group, &finished) && sync_at_ns == INT64_MAX)
+            sync_at_ns = now_ns() + SYNC_DELAY_MS * KAP_MS;
         retry_at_ns = now_ns() + RETRY_MS * KAP_MS;
-        if (db->lazy ? sync_wanted : sync_at_ns <= now_ns())
-            sync_at_ns = sync_log(db) ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
+        if (db->syncs_on_request ? sync_wanted : sync_at_ns <= now_ns())
+            sync_at_ns = sync_wal(db) ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
         kap_lock(&db->lock);
         size_t n, bytes;
-        count(answered, &n, &bytes);
-        put_back(db, group);
-        free_group(answered);
-        db->in_work = 0;
-        db->holds_pages = true;
+        count_operations(finished, &n, &bytes);
+        requeue(db, group);
+        free_group(finished);
+        db->in_progress = 0;
+        db->has_cached_pages = true;
         db->queued -= n;
         db->queued_bytes -= bytes;
-        db->unsynced = sync_at_ns != INT64_MAX;
-        pthread_cond_broadcast(&db->room);
-        if (!db->first || db->failing)
+        db->has_unsynced = sync_at_ns != INT64_MAX;
+        pthread_cond_broadcast(&db->space);
+        if (!db->first || db->is_failing)
             pthread_cond_broadcast(&db->idle);
     }
     kap_unlock(&db->lock);
@@ -522,7 +522,7 @@ static void free_db(struct kap_db *db)
     if (db->wal_fd >= 0)
         close(db->wal_fd);
     pthread_cond_destroy(&db->work);
-    pthread_cond_destroy(&db->room);
+    pthread_cond_destroy(&db->space);
     pthread_cond_destroy(&db->idle);
     kap_mutex_destroy(&db->lock);
     kap_mutex_destroy(&db->connection);
@@ -533,7 +533,7 @@ static void free_db(struct kap_db *db)
 }
 
 static enum kap_status open_db(const char *path, const struct kap_db_schema *schema,
-                               enum kap_status (*open_it)(struct kap_db *db, struct kap_error *err),
+                               enum kap_status (*open_sqlite_fn)(struct kap_db *db, struct kap_error *err),
                                struct kap_db **ret, struct kap_error *err)
 {
     struct kap_db *db = KAP_NEW(struct kap_db);
@@ -549,16 +549,16 @@ static enum kap_status open_db(const char *path, const struct kap_db_schema *sch
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&db->work, &attr);
     pthread_condattr_destroy(&attr);
-    pthread_cond_init(&db->room, NULL);
+    pthread_cond_init(&db->space, NULL);
     pthread_cond_init(&db->idle, NULL);
-    enum kap_status status = open_it(db, err);
-    if (status == KAP_OK && kap_thread_start(&db->thread, "store", writer, db) != 0)
+    enum kap_status status = open_sqlite_fn(db, err);
+    if (status == KAP_OK && kap_thread_start(&db->thread, "store", run_writer, db) != 0)
         status = kap_fail(err, KAP_EIO, "%s: cannot start the writer thread", path);
     if (status != KAP_OK) {
         free_db(db);
         return status;
     }
-    db->started = true;
+    db->has_thread = true;
     *ret = db;
     return KAP_OK;
 }
@@ -580,10 +580,10 @@ void kap_db_close(struct kap_db *db)
     if (!db)
         return;
     kap_lock(&db->lock);
-    db->closing = true;
+    db->is_closing = true;
     pthread_cond_signal(&db->work);
     kap_unlock(&db->lock);
-    if (db->started)
+    if (db->has_thread)
         kap_thread_join(db->thread);
     free_db(db);
 }
@@ -631,8 +631,8 @@ void kap_db_run(struct kap_db *db, const struct kap_db_operation *from)
 {
     struct operation *op = copy_operation(from);
     kap_lock(&db->lock);
-    while (db->queued_bytes > QUEUE_BYTES && !db->failing && !kap_on_loop())
-        kap_cond_wait(&db->room, &db->lock);
+    while (db->queued_bytes > QUEUE_BYTES && !db->is_failing && !kap_on_loop())
+        kap_cond_wait(&db->space, &db->lock);
     if (!db->first) /* else the writer knows */
         pthread_cond_signal(&db->work);
     *db->last = op;
@@ -645,36 +645,36 @@ void kap_db_run(struct kap_db *db, const struct kap_db_operation *from)
 void kap_db_sync_when_asked(struct kap_db *db)
 {
     kap_lock(&db->lock);
-    db->lazy = true;
+    db->syncs_on_request = true;
     kap_unlock(&db->lock);
 }
 
-bool kap_db_settled(struct kap_db *db)
+bool kap_db_is_synced(struct kap_db *db)
 {
     kap_lock(&db->lock);
-    const bool idle = !db->first && !db->in_work && !db->failing, settled = idle && !db->unsynced;
-    if (idle && db->unsynced && db->lazy) {
+    const bool idle = !db->first && !db->in_progress && !db->is_failing, is_synced = idle && !db->has_unsynced;
+    if (idle && db->has_unsynced && db->syncs_on_request) {
         db->sync_wanted = true;
         pthread_cond_signal(&db->work);
     }
     kap_unlock(&db->lock);
-    return settled;
+    return is_synced;
 }
 
-bool kap_db_failing(const struct kap_db *db)
+bool kap_db_is_failing(const struct kap_db *db)
 {
-    return db->failing;
+    return db->is_failing;
 }
 
 enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err)
 {
     kap_lock(&db->lock);
     pthread_cond_signal(&db->work);
-    while ((db->first || db->in_work) && !db->failing)
+    while ((db->first || db->in_progress) && !db->is_failing)
         kap_cond_wait(&db->idle, &db->lock);
-    const bool failing = db->failing;
-    const uint64_t failures = db->failures_seen;
-    db->failures_seen = 0;
+    const bool failing = db->is_failing;
+    const uint64_t failures = db->failures_since_flush;
+    db->failures_since_flush = 0;
     kap_unlock(&db->lock);
     if (failing)
         return kap_fail(err, KAP_EIO, "%s cannot be written", db->path);
@@ -702,7 +702,7 @@ enum kap_status kap_db_read(struct kap_db *db, const char *sql, const struct kap
     sqlite3_finalize(st);
     kap_unlock(&db->connection);
     kap_lock(&db->lock);
-    db->holds_pages = true;
+    db->has_cached_pages = true;
     pthread_cond_signal(&db->work);
     kap_unlock(&db->lock);
     return status;
@@ -720,12 +720,12 @@ struct kap_db_stats kap_db_stats(struct kap_db *db)
     struct kap_db_stats stats = db->stats;
     stats.queued = db->queued;
     stats.queued_bytes = db->queued_bytes;
-    stats.failing = db->failing;
+    stats.failing = db->is_failing;
     kap_unlock(&db->lock);
     return stats;
 }
 
-static bool no_row(void *ctx, sqlite3_stmt *row)
+static bool ignore_row(void *ctx, sqlite3_stmt *row)
 {
     return true;
 }
@@ -734,5 +734,5 @@ enum kap_status kap_db_copy(struct kap_db *db, const char *path, struct kap_erro
 {
     const struct kap_db_value target = kap_db_text(kap_str(path));
     (void)kap_db_flush(db, NULL); /* On a full disk, what is committed can still be copied to another one. */
-    return kap_db_read(db, "VACUUM INTO ?1", &target, 1, no_row, NULL, err);
+    return kap_db_read(db, "VACUUM INTO ?1", &target, 1, ignore_row, NULL, err);
 }

@@ -6,7 +6,7 @@
  * Failure: a database that is locked by another process or newer than this program causes an error when it is opened,
  * which names the file. So may a damaged one: see db_repair.h. A failed operation does not affect the rest of its group. When nothing can be
  * written (the disk is full), operations that want an answer fail, and all others wait until writing works again;
- * kap_db_failing() returns this state. Threads: kap_db_run() from any thread; callbacks run on the writer thread
+ * kap_db_is_failing() returns this state. Threads: kap_db_run() from any thread; callbacks run on the writer thread
  * and must not block. */
 #ifndef KAP_STORAGE_DB_H
 #define KAP_STORAGE_DB_H
@@ -85,12 +85,12 @@ struct kap_db_operation {
 /* Queues it. Waits while the queue is over its limit (64 MiB). */
 void kap_db_run(struct kap_db *db, const struct kap_db_operation *op);
 /* All that was queued is committed and synced: a power cut costs nothing of it. */
-bool kap_db_settled(struct kap_db *db);
-/* From here on a power failure may lose more: a caller of kap_db_settled() keeps another log until that returns
+bool kap_db_is_synced(struct kap_db *db);
+/* From here on a power failure may lose more: a caller of kap_db_is_synced() keeps another log until that returns
  * true. */
 void kap_db_sync_when_asked(struct kap_db *db);
 /* Nothing can be written at present; it is tried again several times in a second. Any thread, cheap. */
-bool kap_db_failing(const struct kap_db *db);
+bool kap_db_is_failing(const struct kap_db *db);
 /* Waits until everything queued so far is committed. KAP_EIO: something failed since the last flush, or nothing can be
  * written at present. */
 enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err);

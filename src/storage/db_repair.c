@@ -15,7 +15,7 @@
 
 enum { TABLES_MAX = 8, VERSIONS_MAX = 1000 /* a higher number is damage, and not the work of a newer program */ };
 
-static int ask_number(sqlite3 *db, const char *sql, int64_t *ret)
+static int query_number(sqlite3 *db, const char *sql, int64_t *ret)
 {
     sqlite3_stmt *st = NULL;
     int code = sqlite3_prepare_v2(db, sql, -1, &st, NULL);
@@ -32,7 +32,7 @@ static int ask_number(sqlite3 *db, const char *sql, int64_t *ret)
 static int expect_none(sqlite3 *db, const char *sql)
 {
     int64_t n;
-    const int code = ask_number(db, sql, &n);
+    const int code = query_number(db, sql, &n);
     return code == SQLITE_OK && n ? SQLITE_CORRUPT : code;
 }
 
@@ -51,7 +51,7 @@ static int check_rows(sqlite3 *db, const struct kap_db_schema *schema)
     return code;
 }
 
-static int check(sqlite3 *db, const struct kap_db_schema *schema, bool has_version)
+static int check_database(sqlite3 *db, const struct kap_db_schema *schema, bool has_version)
 {
     int64_t version = 0;
     /* Closing must not write the log to the file: the file is kept as it was found. */
@@ -61,7 +61,7 @@ static int check(sqlite3 *db, const struct kap_db_schema *schema, bool has_versi
     if (code == SQLITE_OK)
         code = sqlite3_exec(db, "PRAGMA locking_mode=EXCLUSIVE", NULL, NULL, NULL);
     if (code == SQLITE_OK)
-        code = ask_number(db, "PRAGMA user_version", &version);
+        code = query_number(db, "PRAGMA user_version", &version);
     if (code == SQLITE_OK && (version < 0 || version > VERSIONS_MAX || (version > 0 && !has_version)))
         code = SQLITE_CORRUPT;
     if (code != SQLITE_OK || (size_t)version > schema->nmigrations)
@@ -78,7 +78,7 @@ static bool is_damaged(const char *path, const struct kap_db_schema *schema, boo
     sqlite3 *db = NULL;
     int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
     if (code == SQLITE_OK)
-        code = check(db, schema, has_version);
+        code = check_database(db, schema, has_version);
     sqlite3_close(db);
     return code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
 }
@@ -90,14 +90,14 @@ struct rebuild {
     struct table {
         sqlite3_stmt *insert;
         size_t ncolumns;
-        bool has_rowid, shows_rowid; /* as its first column */
+        bool has_rowid, has_rowid_column; /* as its first column */
     } tables[TABLES_MAX];
     size_t ntables;
     int code;
     int64_t rows;
 };
 
-static void run(struct rebuild *r, const char *sql)
+static void exec_sql(struct rebuild *r, const char *sql)
 {
     if (r->code == SQLITE_OK)
         r->code = sqlite3_exec(r->db, sql, NULL, NULL, NULL);
@@ -116,7 +116,7 @@ static void prepare_tables(struct rebuild *r)
         KAP_AUTO_BUF struct kap_buf sql = { 0 };
         t->ncolumns = (size_t)sqlite3_column_int(st, 1);
         t->has_rowid = sqlite3_column_int(st, 2);
-        t->shows_rowid = t->has_rowid && sqlite3_column_int(st, 3);
+        t->has_rowid_column = t->has_rowid && sqlite3_column_int(st, 3);
         kap_buf_addf(&sql, "INSERT OR IGNORE INTO %s VALUES (?", (const char *)sqlite3_column_text(st, 0));
         for (size_t i = 1; i < t->ncolumns; i++)
             kap_buf_adds(&sql, ",?");
@@ -126,15 +126,15 @@ static void prepare_tables(struct rebuild *r)
     sqlite3_finalize(st);
 }
 
-static void insert(void *ctx, const struct kap_salvaged_record *found)
+static void insert_record(void *ctx, const struct kap_salvaged_record *found)
 {
     struct rebuild *r = ctx;
     for (const struct table *t = r->tables; t < r->tables + r->ntables && r->code == SQLITE_OK; t++) {
         if (t->has_rowid != found->has_rowid || t->ncolumns != found->n ||
-            (t->shows_rowid && found->values[0].kind != KAP_DB_NULL))
+            (t->has_rowid_column && found->values[0].kind != KAP_DB_NULL))
             continue;
         r->code = kap_db_bind(t->insert, found->values, found->n);
-        if (r->code == SQLITE_OK && t->shows_rowid)
+        if (r->code == SQLITE_OK && t->has_rowid_column)
             r->code = sqlite3_bind_int64(t->insert, 1, found->rowid);
         if (r->code == SQLITE_OK && sqlite3_step(t->insert) == SQLITE_DONE)
             r->rows += sqlite3_changes(r->db);
@@ -148,46 +148,46 @@ static void drop_damaged_rows(struct rebuild *r, const struct kap_db_schema *sch
 {
     for (const char *const *rows = schema->damaged_rows; rows && *rows; rows++) {
         KAP_AUTO_FREE char *sql = kap_asprintf("DELETE FROM %s", *rows);
-        run(r, sql);
+        exec_sql(r, sql);
         r->rows -= sqlite3_changes(r->db);
     }
 }
 
 /* The new file has the version of the old one, so that the rows fit. kap_db_open() migrates it. */
-static void fill(struct rebuild *r, const char *path, const struct kap_db_schema *schema)
+static void fill_database(struct rebuild *r, const char *path, const struct kap_db_schema *schema)
 {
     const size_t found = kap_salvage_version(path);
     const size_t version = found > 0 && found < schema->nmigrations ? found : schema->nmigrations;
     KAP_AUTO_FREE char *commit = kap_asprintf("PRAGMA user_version=%zu;COMMIT;PRAGMA journal_mode=WAL", version);
     r->code = kap_db_define_sum(r->db);
-    run(r, "PRAGMA locking_mode=EXCLUSIVE;PRAGMA journal_mode=MEMORY;BEGIN");
+    exec_sql(r, "PRAGMA locking_mode=EXCLUSIVE;PRAGMA journal_mode=MEMORY;BEGIN");
     for (size_t i = 0; i < version; i++)
-        run(r, schema->migrations[i]);
+        exec_sql(r, schema->migrations[i]);
     prepare_tables(r);
-    kap_salvage_read(path, insert, r);
+    kap_salvage_read(path, insert_record, r);
     for (size_t i = 0; i < r->ntables; i++)
         sqlite3_finalize(r->tables[i].insert);
     if (version == schema->nmigrations)
         drop_damaged_rows(r, schema);
-    run(r, commit);
+    exec_sql(r, commit);
 }
 
-static enum kap_status rebuild(const char *path, const char *fresh, const struct kap_db_schema *schema,
-                               int64_t *ret_rows, struct kap_error *err)
+static enum kap_status rebuild_database(const char *path, const char *new_path, const struct kap_db_schema *schema,
+                                        int64_t *ret_rows, struct kap_error *err)
 {
     struct rebuild r = { 0 };
-    FILE *f = kap_create_private(fresh);
+    FILE *f = kap_create_private(new_path);
     if (f)
         fclose(f);
-    r.code = sqlite3_open_v2(fresh, &r.db, SQLITE_OPEN_READWRITE, NULL);
+    r.code = sqlite3_open_v2(new_path, &r.db, SQLITE_OPEN_READWRITE, NULL);
     if (r.code == SQLITE_OK)
-        fill(&r, path, schema);
+        fill_database(&r, path, schema);
     sqlite3_close(r.db);
     *ret_rows = r.rows;
     if (r.code == SQLITE_OK)
         return KAP_OK;
-    (void)unlink(fresh);
-    return kap_fail(err, KAP_EIO, "%s is damaged, and its intact rows cannot be written to %s: %s", path, fresh,
+    (void)unlink(new_path);
+    return kap_fail(err, KAP_EIO, "%s is damaged, and its intact rows cannot be written to %s: %s", path, new_path,
                     sqlite3_errstr(r.code));
 }
 
@@ -206,12 +206,12 @@ enum kap_status kap_db_repair(const char *path, const struct kap_db_schema *sche
         return KAP_OK;
     if (has_bad_log && version > schema->nmigrations && version <= VERSIONS_MAX)
         return KAP_OK;
-    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", path), *log = kap_asprintf("%s-wal", path);
+    KAP_AUTO_FREE char *new_path = kap_asprintf("%s.new", path), *log = kap_asprintf("%s-wal", path);
     int64_t rows;
-    KAP_TRY(rebuild(path, fresh, schema, &rows, err));
+    KAP_TRY(rebuild_database(path, new_path, schema, &rows, err));
     kap_damage_copy(has_bad_log ? log : path, "%lld intact rows were kept, and any others are lost: %s",
                     (long long)rows, consequence);
-    if ((unlink(log) != 0 && errno != ENOENT) || rename(fresh, path) != 0)
+    if ((unlink(log) != 0 && errno != ENOENT) || rename(new_path, path) != 0)
         return kap_fail(err, KAP_EIO, "%s is damaged, and cannot be replaced: %s", path, strerror(errno));
     if (ret_repaired)
         *ret_repaired = true;

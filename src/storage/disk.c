@@ -7,52 +7,52 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LEAST_BYTES (128 << 10) /* with less left, the disk counts as full */
-#define AGAIN_NS (10 * KAP_MINUTE)
-#define WELL_NS (3 * KAP_S) /* a full disk has room for a moment now and then */
-enum { LOOK_MS = 500 };
+#define MIN_FREE_BYTES (128 << 10) /* with less left, the disk counts as full */
+#define LOG_INTERVAL_NS (10 * KAP_MINUTE)
+#define RECOVERY_NS (3 * KAP_S) /* a full disk has room for a moment now and then */
+enum { POLL_MS = 500 };
 
 struct kap_disk {
     struct kap_disk_options opts;
     uv_timer_t timer;
-    bool is_full;               /* as the log says */
-    int64_t logged_ns, well_ns; /* the latest line; since when it could be written again, 0: it cannot */
+    bool is_full;                         /* as the log says */
+    int64_t logged_ns, writable_since_ns; /* the latest line; since when it could be written again, 0: it cannot */
 };
 
-struct room {
-    uint64_t bytes, left;
+struct disk_space {
+    uint64_t bytes, free_bytes;
     bool is_full;
 };
 
-static struct room look(const struct kap_disk *d)
+static struct disk_space poll_disk(const struct kap_disk *d)
 {
     struct statvfs fs;
-    struct room r = { .left = UINT64_MAX };
+    struct disk_space r = { .free_bytes = UINT64_MAX };
     if (statvfs(d->opts.data_dir, &fs) == 0 && fs.f_blocks > 0) {
         r.bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
-        r.left = (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
+        r.free_bytes = (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
     }
-    r.is_full = r.left < LEAST_BYTES || d->opts.fails(d->opts.ctx);
+    r.is_full = r.free_bytes < MIN_FREE_BYTES || d->opts.is_store_failing(d->opts.ctx);
     return r;
 }
 
-static void log_full(struct kap_disk *d, const struct room *r, int64_t now_ns)
+static void log_full(struct kap_disk *d, const struct disk_space *r, int64_t now_ns)
 {
-    if (d->is_full && now_ns - d->logged_ns < AGAIN_NS)
+    if (d->is_full && now_ns - d->logged_ns < LOG_INTERVAL_NS)
         return;
     d->is_full = true;
     d->logged_ns = now_ns;
     kap_log(KAP_LOG_ERROR, "store",
             "nothing can be written to data_dir: is the disk full? Alerts are sent from memory; a restart would lose "
             "those that are not delivered",
-            kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->left));
+            kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->free_bytes));
 }
 
-static void log_well(struct kap_disk *d, int64_t now_ns)
+static void log_recovery(struct kap_disk *d, int64_t now_ns)
 {
-    if (d->well_ns == 0)
-        d->well_ns = now_ns;
-    if (now_ns - d->well_ns < WELL_NS)
+    if (d->writable_since_ns == 0)
+        d->writable_since_ns = now_ns;
+    if (now_ns - d->writable_since_ns < RECOVERY_NS)
         return;
     d->is_full = false;
     kap_log(KAP_LOG_INFO, "store", "data_dir can be written again", kap_kv_s("data_dir", d->opts.data_dir));
@@ -61,13 +61,13 @@ static void log_well(struct kap_disk *d, int64_t now_ns)
 static void on_timer(uv_timer_t *timer)
 {
     struct kap_disk *d = timer->data;
-    const struct room r = look(d);
+    const struct disk_space r = poll_disk(d);
     const int64_t now_ns = kap_clock_mono(d->opts.clock);
     if (r.is_full) {
-        d->well_ns = 0;
+        d->writable_since_ns = 0;
         log_full(d, &r, now_ns);
     } else if (d->is_full) {
-        log_well(d, now_ns);
+        log_recovery(d, now_ns);
     }
 }
 
@@ -77,7 +77,7 @@ struct kap_disk *kap_disk_new(const struct kap_disk_options *options)
     d->opts = *options;
     uv_timer_init(kap_loop_uv(options->loop), &d->timer);
     d->timer.data = d;
-    uv_timer_start(&d->timer, on_timer, LOOK_MS, LOOK_MS);
+    uv_timer_start(&d->timer, on_timer, POLL_MS, POLL_MS);
     return d;
 }
 
@@ -92,11 +92,12 @@ void kap_disk_free(struct kap_disk *d)
     kap_free(d);
 }
 
-bool kap_disk_problem(const struct kap_disk *d, struct kap_buf *ret)
+bool kap_disk_describe_problem(const struct kap_disk *d, struct kap_buf *ret)
 {
-    const struct room r = look(d);
-    if (r.left < LEAST_BYTES)
-        kap_buf_addf(ret, "the disk of %s is full: %llu bytes are left", d->opts.data_dir, (unsigned long long)r.left);
+    const struct disk_space r = poll_disk(d);
+    if (r.free_bytes < MIN_FREE_BYTES)
+        kap_buf_addf(ret, "the disk of %s is full: %llu bytes are left", d->opts.data_dir,
+                     (unsigned long long)r.free_bytes);
     else if (r.is_full)
         kap_buf_addf(ret, "nothing can be written to %s: is the disk full?", d->opts.data_dir);
     if (r.is_full)
@@ -106,10 +107,10 @@ bool kap_disk_problem(const struct kap_disk *d, struct kap_buf *ret)
 
 void kap_disk_stats(const struct kap_disk *d, struct kap_stat_writer *w)
 {
-    const struct room r = look(d);
+    const struct disk_space r = poll_disk(d);
     kap_stat_begin(w, "kapacitor_disk", NULL);
     kap_stat(w, KAP_STAT_GAUGE, "failing", r.is_full);
     kap_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)r.bytes);
-    kap_stat(w, KAP_STAT_GAUGE, "free_bytes", r.bytes ? (int64_t)r.left : 0);
+    kap_stat(w, KAP_STAT_GAUGE, "free_bytes", r.bytes ? (int64_t)r.free_bytes : 0);
     kap_stat_end(w);
 }

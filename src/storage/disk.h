@@ -16,7 +16,7 @@ struct kap_disk_options {
     const struct kap_clock *clock;
     const char *data_dir; /* borrowed */
     /* A store finds at present that nothing can be written. Any thread. */
-    bool (*fails)(void *ctx);
+    bool (*is_store_failing)(void *ctx);
     void *ctx;
 };
 
@@ -25,7 +25,7 @@ void kap_disk_close(struct kap_disk *d); /* the timer; NULL is fine */
 void kap_disk_free(struct kap_disk *d);  /* after the loop has drained; NULL is fine */
 
 /* Appends what is wrong; false: nothing is. */
-bool kap_disk_problem(const struct kap_disk *d, struct kap_buf *ret);
+bool kap_disk_describe_problem(const struct kap_disk *d, struct kap_buf *ret);
 void kap_disk_stats(const struct kap_disk *d, struct kap_stat_writer *w);
 
 #endif

@@ -44,12 +44,12 @@ static enum kap_status read_uuid(const char *path, kap_uuid ret, struct kap_erro
 
 /* ---- the copy: "SERVER_ID CLUSTER_ID" ---- */
 
-#define COPY "ids.copy"
+#define COPY_FILE "ids.copy"
 
 /* Leaves the IDs empty if there is no usable copy. */
 static void read_copy(const char *dir, struct kap_identity *ret)
 {
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY, dir);
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY_FILE, dir);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_make_private(path);
     if (kap_data_read_file(path, 2 * KAP_UUID_LEN + 1, &text, NULL) == KAP_ENOTFOUND)
@@ -67,16 +67,16 @@ static void read_copy(const char *dir, struct kap_identity *ret)
 static void write_copy(const char *dir, const struct kap_identity *id)
 {
     KAP_AUTO_FREE char *text = kap_asprintf("%s %s", id->server_id, id->cluster_id);
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY, dir);
-    if (replace_file(dir, COPY, text, NULL) == KAP_OK)
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY_FILE, dir);
+    if (replace_file(dir, COPY_FILE, text, NULL) == KAP_OK)
         kap_make_private(path);
     else
         (void)unlink(path);
 }
 
 /* A missing file gets a new ID, as deleting it is the way to ask for one. */
-static enum kap_status adopt_or_make(const char *dir, const char *name, const kap_uuid copy, kap_uuid ret,
-                                     bool *is_lost, struct kap_error *err)
+static enum kap_status load_or_create_id(const char *dir, const char *name, const kap_uuid copy, kap_uuid ret,
+                                         bool *is_lost, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
     const enum kap_status status = read_uuid(path, ret, err);
@@ -84,7 +84,7 @@ static enum kap_status adopt_or_make(const char *dir, const char *name, const ka
         return status;
     if (status == KAP_EINVAL) {
         kap_damage_copy(path, "%s",
-                        copy[0] ? "nothing is lost: the ID was restored from " COPY : "the server has a new ID");
+                        copy[0] ? "nothing is lost: the ID was restored from " COPY_FILE : "the server has a new ID");
         memcpy(ret, copy, sizeof(kap_uuid));
         *is_lost = *is_lost || !copy[0];
     }
@@ -99,7 +99,7 @@ static enum kap_status lock_dir(const char *dir, int *ret_fd, struct kap_error *
     const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0)
         return fail_errno(err, "open", path);
-    kap_give_to_folder(fd, path);
+    kap_chown_like_folder(fd, path);
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
         const enum kap_status status = errno == EWOULDBLOCK
                                            ? kap_fail(
@@ -114,12 +114,12 @@ static enum kap_status lock_dir(const char *dir, int *ret_fd, struct kap_error *
     return KAP_OK;
 }
 
-static enum kap_status open_locked(const char *data_dir, struct kap_identity *ret, struct kap_error *err)
+static enum kap_status load_ids(const char *data_dir, struct kap_identity *ret, struct kap_error *err)
 {
     struct kap_identity copy = { .lock_fd = -1 };
     read_copy(data_dir, &copy);
-    KAP_TRY(adopt_or_make(data_dir, "server.id", copy.server_id, ret->server_id, &ret->is_lost, err));
-    KAP_TRY(adopt_or_make(data_dir, "cluster.id", copy.cluster_id, ret->cluster_id, &ret->is_lost, err));
+    KAP_TRY(load_or_create_id(data_dir, "server.id", copy.server_id, ret->server_id, &ret->is_lost, err));
+    KAP_TRY(load_or_create_id(data_dir, "cluster.id", copy.cluster_id, ret->cluster_id, &ret->is_lost, err));
     if (strcmp(copy.server_id, ret->server_id) != 0 || strcmp(copy.cluster_id, ret->cluster_id) != 0)
         write_copy(data_dir, ret);
     return KAP_OK;
@@ -132,7 +132,7 @@ enum kap_status kap_identity_open(const char *data_dir, struct kap_identity *ret
         return kap_fail(err, KAP_EINVAL, "data_dir is empty");
     KAP_TRY(kap_make_folder(data_dir, 0700, err));
     KAP_TRY(lock_dir(data_dir, &id.lock_fd, err));
-    const enum kap_status status = open_locked(data_dir, &id, err);
+    const enum kap_status status = load_ids(data_dir, &id, err);
     if (status != KAP_OK) {
         kap_identity_close(&id);
         return status;

@@ -9,7 +9,7 @@
 
 enum {
     FILES = 16, /* that share the limits of size and age */
-    LEAST_FILE = 64 << 10,
+    MIN_FILE_BYTES = 64 << 10,
     WAITING_MAX = 8 << 20, /* bytes that are not written yet */
 };
 
@@ -24,7 +24,7 @@ struct kap_journal {
 };
 
 /* Records before this time are too old. */
-static int64_t age_limit(const struct kap_journal *j)
+static int64_t get_age_limit(const struct kap_journal *j)
 {
     return j->clock && j->age_ns ? kap_clock_wall(j->clock) - j->age_ns : INT64_MIN;
 }
@@ -38,14 +38,14 @@ void kap_journal_expire(struct kap_journal *j)
     kap_lock(&j->files_lock);
     const int64_t limit_ns = kap_retention_find_limit(&j->retention);
     if (j->log.n && j->log.v[j->log.n - 1].newest_ns < limit_ns)
-        kap_seglog_end(&j->log);
+        kap_seglog_end_segment(&j->log);
     kap_seglog_trim(&j->log, UINT64_MAX, limit_ns);
     kap_unlock(&j->files_lock);
 }
 
 int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str record)
 {
-    if (j->log.opts.most_bytes == 0 || record.n > JOURNAL_RECORD_MAX)
+    if (j->log.opts.max_bytes == 0 || record.n > JOURNAL_RECORD_MAX)
         return time_ns;
     kap_lock(&j->lock);
     j->latest_ns = KAP_MAX(time_ns, j->latest_ns);
@@ -63,7 +63,7 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
     kap_lock(&j->files_lock);
     for (int i = 0; i < 2 && st == KAP_OK; i++) { /* first what the disk did not take the last time */
         kap_lock(&j->lock);
-        kap_seglog_take(&j->log);
+        kap_seglog_take_waiting(&j->log);
         kap_unlock(&j->lock);
         const bool has_records = j->log.writing.n > 0;
         st = kap_seglog_write(&j->log, err);
@@ -76,7 +76,7 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
 
 /* --- reading back --- */
 
-struct listed {
+struct listed_file {
     const struct kap_seglog *log;
     struct kap_segment file;
     int64_t from_ns;
@@ -85,7 +85,7 @@ struct listed {
 };
 
 struct listing {
-    struct listed *v;
+    struct listed_file *v;
     size_t n, cap;
 };
 
@@ -98,27 +98,27 @@ static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l
         if (kap_segment_is_empty(&j->log.v[i]) || j->log.v[i].newest_ns < from_ns)
             continue;
         KAP_GROW(l->v, l->cap, l->n + 1);
-        l->v[l->n++] = (struct listed){ .log = &j->log, .file = j->log.v[i], .from_ns = from_ns };
+        l->v[l->n++] = (struct listed_file){ .log = &j->log, .file = j->log.v[i], .from_ns = from_ns };
     }
     kap_unlock(&j->files_lock);
 }
 
-static struct kap_str body_of(struct kap_segment_record r)
+static struct kap_str get_body(struct kap_segment_record r)
 {
     return kap_strn(r.bytes.p + JOURNAL_HEAD_BYTES, r.bytes.n - JOURNAL_HEAD_BYTES);
 }
 
-struct unread {
+struct record_stack {
     struct unread_record {
         int64_t time_ns;
         size_t at, n; /* in the bytes of its file */
-        struct listed *file;
+        struct listed_file *file;
     } * v;
     size_t n, cap;
 };
 
 /* A file that is gone since it was listed has no records. */
-static void load_records(struct listed *f, struct unread *all)
+static void load_records(struct listed_file *f, struct record_stack *all)
 {
     struct kap_segment_reader in = { 0 };
     if (!kap_seglog_read(f->log, &f->file, kap_segment_find(&f->file, f->from_ns), &in))
@@ -127,14 +127,14 @@ static void load_records(struct listed *f, struct unread *all)
         if (r.time_ns < f->from_ns)
             continue;
         KAP_GROW(all->v, all->cap, all->n + 1);
-        all->v[all->n++] = (struct unread_record){ r.time_ns, f->bytes.n, body_of(r).n, f };
+        all->v[all->n++] = (struct unread_record){ r.time_ns, f->bytes.n, get_body(r).n, f };
         kap_buf_add(&f->bytes, r.bytes);
         f->unread++;
     }
     kap_segment_close(&in);
 }
 
-static bool give_last(struct unread *all, kap_journal_fn fn, void *ctx)
+static bool emit_last_record(struct record_stack *all, kap_journal_fn fn, void *ctx)
 {
     const struct unread_record *last = &all->v[--all->n];
     const bool more = fn(ctx, last->time_ns, kap_strn(last->file->bytes.p + last->at + JOURNAL_HEAD_BYTES, last->n));
@@ -153,37 +153,37 @@ static void listing_done(struct listing *l)
 void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn, void *ctx)
 {
     struct listing files = { 0 };
-    struct unread records = { 0 };
+    struct record_stack records = { 0 };
     bool more = true;
     list_files(j, from_ns, &files);
     for (size_t i = files.n; more && i-- > 0;) {
         load_records(&files.v[i], &records);
         while (more && records.n)
-            more = give_last(&records, fn, ctx);
+            more = emit_last_record(&records, fn, ctx);
     }
     kap_free(records.v);
     listing_done(&files);
 }
 
-static int by_number(const struct kap_segment *a, const struct kap_segment *b)
+static int compare_file_numbers(const struct kap_segment *a, const struct kap_segment *b)
 {
     return (a->number > b->number) - (a->number < b->number);
 }
 
-static int by_newest(const void *a, const void *b)
+static int compare_newest_times(const void *a, const void *b)
 {
-    const struct kap_segment *x = &((const struct listed *)a)->file, *y = &((const struct listed *)b)->file;
-    return x->newest_ns != y->newest_ns ? (x->newest_ns > y->newest_ns ? 1 : -1) : by_number(x, y);
+    const struct kap_segment *x = &((const struct listed_file *)a)->file, *y = &((const struct listed_file *)b)->file;
+    return x->newest_ns != y->newest_ns ? (x->newest_ns > y->newest_ns ? 1 : -1) : compare_file_numbers(x, y);
 }
 
 /* Records of equal times stay in the order in which they were added. */
-static int by_time(const void *a, const void *b)
+static int compare_record_times(const void *a, const void *b)
 {
     const struct unread_record *x = a, *y = b;
     if (x->time_ns != y->time_ns)
         return x->time_ns > y->time_ns ? 1 : -1;
     if (x->file != y->file)
-        return by_number(&x->file->file, &y->file->file);
+        return compare_file_numbers(&x->file->file, &y->file->file);
     return (x->at > y->at) - (x->at < y->at);
 }
 
@@ -192,19 +192,19 @@ void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int6
                              void *ctx)
 {
     struct listing files = { 0 };
-    struct unread records = { 0 };
+    struct record_stack records = { 0 };
     for (size_t i = 0; i < n; i++)
-        list_files(journals[i], KAP_MAX(from_ns, age_limit(journals[i])), &files);
+        list_files(journals[i], KAP_MAX(from_ns, get_age_limit(journals[i])), &files);
     if (files.n)
-        qsort(files.v, files.n, sizeof *files.v, by_newest);
+        qsort(files.v, files.n, sizeof *files.v, compare_newest_times);
     bool more = true;
     for (size_t left = files.n; more && (left || records.n);) {
         if (left && (records.n == 0 || files.v[left - 1].file.newest_ns >= records.v[records.n - 1].time_ns)) {
             load_records(&files.v[--left], &records);
             if (records.n)
-                qsort(records.v, records.n, sizeof *records.v, by_time);
+                qsort(records.v, records.n, sizeof *records.v, compare_record_times);
         } else {
-            more = give_last(&records, fn, ctx);
+            more = emit_last_record(&records, fn, ctx);
         }
     }
     kap_free(records.v);
@@ -214,7 +214,7 @@ void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int6
 struct kap_journal_position kap_journal_end(struct kap_journal *j)
 {
     kap_lock(&j->files_lock);
-    const struct kap_seglog_place end = kap_seglog_tail(&j->log);
+    const struct kap_seglog_position end = kap_seglog_tail(&j->log);
     kap_unlock(&j->files_lock);
     return (struct kap_journal_position){ end.segment, end.offset };
 }
@@ -222,7 +222,7 @@ struct kap_journal_position kap_journal_end(struct kap_journal *j)
 bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
                             int64_t to_ns, kap_journal_fn fn, void *ctx)
 {
-    struct kap_seglog_place at = { position->file, position->offset };
+    struct kap_seglog_position at = { position->file, position->offset };
     struct kap_seglog_walk walk = { 0 };
     struct kap_segment_record r;
     struct listing files = { 0 };
@@ -231,13 +231,13 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
     for (size_t i = 0; more && i < files.n; i++) {
         const struct kap_segment *s = &files.v[i].file;
         /* Members ask for a few recent records many times a second, which must not cost the whole file. */
-        const struct kap_seglog_place begin = { s->number, kap_segment_find(s, from_ns) },
-                                      end = { s->number, s->bytes };
+        const struct kap_seglog_position begin = { s->number, kap_segment_find(s, from_ns) },
+                                         end = { s->number, s->bytes };
         if (s->oldest_ns > to_ns)
             continue;
-        at = kap_seglog_place_cmp(at, begin) < 0 ? begin : at;
+        at = kap_seglog_position_cmp(at, begin) < 0 ? begin : at;
         while (more && kap_seglog_next(&j->log, s, &at, end, &walk, &r))
-            more = r.time_ns < from_ns || r.time_ns > to_ns || fn(ctx, r.time_ns, body_of(r));
+            more = r.time_ns < from_ns || r.time_ns > to_ns || fn(ctx, r.time_ns, get_body(r));
     }
     *position = (struct kap_journal_position){ at.segment, at.offset };
     kap_segment_close(&walk.in);
@@ -246,7 +246,7 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
 }
 
 /* With the files' lock held. INT64_MAX: there is no record from `from_ns` on. */
-static int64_t oldest_time(const struct kap_journal *j, int64_t from_ns)
+static int64_t find_oldest_time(const struct kap_journal *j, int64_t from_ns)
 {
     int64_t oldest_ns = INT64_MAX;
     for (size_t i = 0; i < j->log.n; i++)
@@ -258,17 +258,17 @@ static int64_t oldest_time(const struct kap_journal *j, int64_t from_ns)
 int64_t kap_journal_oldest(struct kap_journal *j)
 {
     kap_lock(&j->files_lock);
-    const int64_t oldest_ns = oldest_time(j, age_limit(j));
+    const int64_t oldest_ns = find_oldest_time(j, get_age_limit(j));
     kap_unlock(&j->files_lock);
     return oldest_ns == INT64_MAX ? 0 : oldest_ns;
 }
 
 int64_t kap_journal_horizon(struct kap_journal *j)
 {
-    const int64_t limit_ns = age_limit(j);
+    const int64_t limit_ns = get_age_limit(j);
     kap_lock(&j->files_lock);
-    const bool is_full = kap_seglog_bytes(&j->log) + j->log.opts.most_bytes / FILES * 2 >= j->log.opts.most_bytes;
-    const int64_t oldest_ns = is_full ? oldest_time(j, limit_ns) : INT64_MAX;
+    const bool is_full = kap_seglog_bytes(&j->log) + j->log.opts.max_bytes / FILES * 2 >= j->log.opts.max_bytes;
+    const int64_t oldest_ns = is_full ? find_oldest_time(j, limit_ns) : INT64_MAX;
     kap_unlock(&j->files_lock);
     return oldest_ns == INT64_MAX ? limit_ns : oldest_ns;
 }
@@ -280,8 +280,8 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
 {
     const struct kap_seglog_options files = {
         .format = &kap_journal_format,
-        .most_bytes = opts->most_bytes,
-        .segment_bytes = KAP_MAX(opts->most_bytes / FILES, (uint64_t)LEAST_FILE),
+        .max_bytes = opts->max_bytes,
+        .segment_bytes = KAP_MAX(opts->max_bytes / FILES, (uint64_t)MIN_FILE_BYTES),
         .span_ns = opts->clock && opts->age_ns ? KAP_MAX(opts->age_ns / FILES, KAP_S) : 0,
     };
     struct kap_journal *j = KAP_NEW(struct kap_journal);

@@ -12,9 +12,9 @@
 struct kap_journal;
 
 struct kap_journal_options {
-    const char *folder;  /* made if need be */
-    uint64_t most_bytes; /* of all files; 0: nothing is kept */
-    int64_t age_ns;      /* 0: any */
+    const char *folder; /* made if need be */
+    uint64_t max_bytes; /* of all files; 0: nothing is kept */
+    int64_t age_ns;     /* 0: any */
     /* With a clock, records keep their times and may be added in any order, and kap_journal_expire() applies the age.
      * Without one, times never decrease and the age counts from the latest record. */
     const struct kap_clock *clock;

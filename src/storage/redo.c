@@ -22,7 +22,7 @@ struct block { /* in front of its bytes */
 };
 
 /* What follows in a block: its kind, then numbers of 8 bytes and texts with their lengths. */
-enum entry { ENTRY_STATEMENTS = 1, ENTRY_OPERATION, ENTRY_TAKEN_BACK };
+enum entry { ENTRY_STATEMENTS = 1, ENTRY_OPERATION, ENTRY_CANCELLED };
 
 struct kap_redo {
     char *paths[2];
@@ -31,11 +31,11 @@ struct kap_redo {
     size_t nstatements;
     uint64_t turn; /* its lowest bit: which file */
     size_t at;     /* where the next block goes */
-    bool unsynced;
+    bool has_unsynced;
     struct kap_buf out; /* a block that is being filled */
 };
 
-static char *path_of(const char *path, int i)
+static char *make_file_path(const char *path, int i)
 {
     return kap_asprintf("%s%d", path, i);
 }
@@ -62,7 +62,7 @@ static void begin_block(struct kap_redo *r)
         put_text(&r->out, kap_str(r->statements[i]));
 }
 
-static size_t bytes_of(const struct kap_db_step *steps, size_t n)
+static size_t measure_operation(const struct kap_db_step *steps, size_t n)
 {
     size_t words = 3 + 2 * n, bytes = 0;
     for (size_t i = 0; i < n; i++) {
@@ -81,7 +81,7 @@ static char *store_u64(char *to, uint64_t u)
 void kap_redo_add(struct kap_redo *r, uint64_t number, const struct kap_db_step *steps, size_t n)
 {
     begin_block(r);
-    char *to = kap_buf_reserve(&r->out, bytes_of(steps, n));
+    char *to = kap_buf_reserve(&r->out, measure_operation(steps, n));
     to = store_u64(store_u64(store_u64(to, ENTRY_OPERATION), number), n);
     for (size_t i = 0; i < n; i++) {
         to = store_u64(store_u64(to, steps[i].statement), steps[i].n);
@@ -96,19 +96,19 @@ void kap_redo_add(struct kap_redo *r, uint64_t number, const struct kap_db_step 
     r->out.n = (size_t)(to - r->out.p);
 }
 
-void kap_redo_take_back(struct kap_redo *r, uint64_t number)
+void kap_redo_cancel(struct kap_redo *r, uint64_t number)
 {
     begin_block(r);
-    kap_add_le64(&r->out, ENTRY_TAKEN_BACK);
+    kap_add_le64(&r->out, ENTRY_CANCELLED);
     kap_add_le64(&r->out, number);
 }
 
-static uint64_t hash_of(uint64_t turn, const char *bytes, size_t n)
+static uint64_t compute_checksum(uint64_t turn, const char *bytes, size_t n)
 {
     return XXH3_64bits_withSeed(bytes, n, turn);
 }
 
-enum kap_status kap_redo_find_room(const struct kap_redo *r, size_t bytes, struct kap_error *err)
+enum kap_status kap_redo_check_space(const struct kap_redo *r, size_t bytes, struct kap_error *err)
 {
     const int file = r->turn & 1;
     struct stat st;
@@ -128,7 +128,7 @@ enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err)
         return KAP_OK;
     struct block head = { .turn = r->turn, .n = n - sizeof head };
     memcpy(head.magic, magic, sizeof magic);
-    head.hash = hash_of(r->turn, r->out.p + sizeof head, head.n);
+    head.hash = compute_checksum(r->turn, r->out.p + sizeof head, head.n);
     memcpy(r->out.p, &head, sizeof head);
     const int file = r->turn & 1;
     const ssize_t written = pwrite(r->fds[file], r->out.p, n, (off_t)r->at);
@@ -137,14 +137,14 @@ enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err)
     if (written != (ssize_t)n) /* the next one begins at the same place */
         return kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error));
     r->at += n;
-    r->unsynced = true;
+    r->has_unsynced = true;
     return KAP_OK;
 }
 
 bool kap_redo_sync(struct kap_redo *r)
 {
-    r->unsynced = r->unsynced && !kap_sync_log_file(r->fds[r->turn & 1], r->paths[r->turn & 1], NULL);
-    return !r->unsynced;
+    r->has_unsynced = r->has_unsynced && !kap_sync_log_file(r->fds[r->turn & 1], r->paths[r->turn & 1], NULL);
+    return !r->has_unsynced;
 }
 
 size_t kap_redo_bytes(const struct kap_redo *r)
@@ -152,7 +152,7 @@ size_t kap_redo_bytes(const struct kap_redo *r)
     return r->at;
 }
 
-void kap_redo_turn(struct kap_redo *r)
+void kap_redo_switch_file(struct kap_redo *r)
 {
     (void)kap_redo_sync(r);
     r->turn++;
@@ -164,10 +164,10 @@ void kap_redo_turn(struct kap_redo *r)
 
 /* Both files begin with an empty block, so that a reader notices if one of them was emptied. The second file is written
  * first, and emptied last. A full disk leaves them empty. */
-static void mark_files(const struct kap_redo *r)
+static void write_empty_blocks(const struct kap_redo *r)
 {
     for (int i = 1; i >= 0; i--) {
-        struct block head = { .turn = (uint64_t)i, .hash = hash_of((uint64_t)i, "", 0) };
+        struct block head = { .turn = (uint64_t)i, .hash = compute_checksum((uint64_t)i, "", 0) };
         memcpy(head.magic, magic, sizeof magic);
         if (pwrite(r->fds[i], &head, sizeof head, 0) != (ssize_t)sizeof head ||
             !kap_sync_log_file(r->fds[i], r->paths[i], NULL))
@@ -181,7 +181,7 @@ enum kap_status kap_redo_open(const char *path, const char *const *statements, s
     struct kap_redo *r = KAP_NEW(struct kap_redo);
     *r = (struct kap_redo){ .fds = { -1, -1 }, .statements = statements, .nstatements = nstatements, .turn = 1 };
     for (int i = 0; i < 2; i++)
-        r->paths[i] = path_of(path, i);
+        r->paths[i] = make_file_path(path, i);
     for (int i = 0; i < 2; i++) {
         struct stat st;
         r->fds[i] = open(r->paths[i], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -192,7 +192,7 @@ enum kap_status kap_redo_open(const char *path, const char *const *statements, s
         kap_redo_close(r, false);
         return status;
     }
-    mark_files(r);
+    write_empty_blocks(r);
     *ret = r;
     return KAP_OK;
 }
@@ -228,7 +228,7 @@ static bool read_block(struct kap_str all, size_t at, struct block *ret)
         return false;
     memcpy(ret, all.p + at, sizeof *ret);
     return memcmp(ret->magic, magic, sizeof magic) == 0 && ret->n <= all.n - at - sizeof *ret &&
-           ret->hash == hash_of(ret->turn, all.p + at + sizeof *ret, ret->n);
+           ret->hash == compute_checksum(ret->turn, all.p + at + sizeof *ret, ret->n);
 }
 
 /* Moves *at to the next good block. */
@@ -244,7 +244,7 @@ static bool find_block(struct kap_str all, size_t *at, struct block *ret)
 }
 
 /* The first block has the latest turn. If it is bad, its head may still have it, or else the next good block. */
-static uint64_t latest_turn(struct kap_str all)
+static uint64_t find_latest_turn(struct kap_str all)
 {
     struct block first = { .turn = 0 }, good;
     size_t at = 0;
@@ -280,7 +280,7 @@ static void keep_good_blocks(struct file *f, size_t size)
     const struct kap_str all = kap_strn(f->bytes, size);
     struct block head;
     size_t end = 0;
-    f->turn = latest_turn(all);
+    f->turn = find_latest_turn(all);
     for (size_t at = 0; find_block(all, &at, &head) && head.turn == f->turn; at = end) {
         f->is_damaged |= at != end;
         end = at + sizeof head + head.n;
@@ -308,12 +308,12 @@ static enum kap_status read_file(const char *path, struct file *f, struct kap_er
     return KAP_OK;
 }
 
-struct taken_back {
+struct cancelled_list {
     uint64_t *v;
     size_t n, cap;
 };
 
-static int by_number(const void *a, const void *b)
+static int compare_numbers(const void *a, const void *b)
 {
     const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return x < y ? -1 : x > y;
@@ -322,7 +322,7 @@ static int by_number(const void *a, const void *b)
 struct reader {
     kap_redo_fn fn; /* NULL: looks for what was taken back */
     void *ctx;
-    struct taken_back gone;
+    struct cancelled_list cancelled;
     struct kap_str *statements;
     size_t nstatements;
 };
@@ -345,7 +345,8 @@ static void read_statements(struct reader *r, struct kap_reader *in)
 static enum kap_status read_operation(struct reader *r, struct kap_reader *in, struct kap_error *err)
 {
     const uint64_t number = kap_get_le64(in, "number");
-    const bool is_wanted = r->fn && !(r->gone.n && bsearch(&number, r->gone.v, r->gone.n, sizeof number, by_number));
+    const bool is_wanted = r->fn && !(r->cancelled.n &&
+                                      bsearch(&number, r->cancelled.v, r->cancelled.n, sizeof number, compare_numbers));
     enum kap_status status = KAP_OK;
     for (size_t steps = get_count(in); steps > 0 && status == KAP_OK; steps--) {
         const uint64_t statement = kap_get_le64(in, "statement");
@@ -373,12 +374,12 @@ static enum kap_status read_entries(struct reader *r, const struct file *f, stru
             read_statements(r, &in);
         } else if (kind == ENTRY_OPERATION) {
             KAP_TRY(read_operation(r, &in, err));
-        } else if (kind == ENTRY_TAKEN_BACK) {
+        } else if (kind == ENTRY_CANCELLED) {
             const uint64_t number = kap_get_le64(&in, "number");
             if (r->fn)
                 continue;
-            KAP_GROW(r->gone.v, r->gone.cap, r->gone.n + 1);
-            r->gone.v[r->gone.n++] = number;
+            KAP_GROW(r->cancelled.v, r->cancelled.cap, r->cancelled.n + 1);
+            r->cancelled.v[r->cancelled.n++] = number;
         } else {
             return kap_fail(err, KAP_EIO, "the redo log has an entry of kind %llu", (unsigned long long)kind);
         }
@@ -391,15 +392,15 @@ static enum kap_status replay(struct file *files, struct reader *r, kap_redo_fn 
     const int first = files[1].turn < files[0].turn;
     KAP_TRY(read_entries(r, &files[first], err));
     KAP_TRY(read_entries(r, &files[!first], err));
-    if (r->gone.n)
-        qsort(r->gone.v, r->gone.n, sizeof *r->gone.v, by_number);
+    if (r->cancelled.n)
+        qsort(r->cancelled.v, r->cancelled.n, sizeof *r->cancelled.v, compare_numbers);
     r->fn = fn;
     KAP_TRY(read_entries(r, &files[first], err));
     return read_entries(r, &files[!first], err);
 }
 
 /* Blocks of earlier turns may follow, which do not count. */
-static size_t bytes_of_turn(int fd)
+static size_t measure_latest_turn(int fd)
 {
     struct stat st;
     struct block head;
@@ -415,15 +416,15 @@ static size_t bytes_of_turn(int fd)
     return at;
 }
 
-size_t kap_redo_left(const char *path)
+size_t kap_redo_leftover_bytes(const char *path)
 {
     size_t bytes = 0;
     for (int i = 0; i < 2; i++) {
-        KAP_AUTO_FREE char *name = path_of(path, i);
+        KAP_AUTO_FREE char *name = make_file_path(path, i);
         const int fd = open(name, O_RDONLY | O_CLOEXEC);
         if (fd < 0)
             continue;
-        bytes += bytes_of_turn(fd);
+        bytes += measure_latest_turn(fd);
         close(fd);
     }
     return bytes;
@@ -434,7 +435,7 @@ static void report_damage(const char *path, const struct file files[2])
     const bool was_emptied[2] = { files[0].is_empty && files[1].turn > 1,
                                   files[1].is_empty && files[0].bytes && !files[0].is_empty };
     for (int i = 0; i < 2; i++) {
-        KAP_AUTO_FREE char *name = path_of(path, i);
+        KAP_AUTO_FREE char *name = make_file_path(path, i);
         if (files[i].is_damaged || was_emptied[i])
             kap_damage_copy(name,
                             "changes of alerts in the last seconds before the crash may be lost, so notifications "
@@ -453,7 +454,7 @@ enum kap_status kap_redo_replay(const char *path, const char *const *statements,
         r.statements[i] = kap_str(statements[i]);
     enum kap_status status = KAP_OK;
     for (int i = 0; i < 2 && status == KAP_OK; i++) {
-        KAP_AUTO_FREE char *name = path_of(path, i);
+        KAP_AUTO_FREE char *name = make_file_path(path, i);
         status = read_file(name, &files[i], err);
     }
     if (status == KAP_OK) {
@@ -462,7 +463,7 @@ enum kap_status kap_redo_replay(const char *path, const char *const *statements,
     }
     kap_free(files[0].bytes);
     kap_free(files[1].bytes);
-    kap_free(r.gone.v);
+    kap_free(r.cancelled.v);
     kap_free(r.statements);
     return status;
 }

@@ -22,7 +22,7 @@ enum kap_status kap_redo_replay(const char *path, const char *const *statements,
                                 void *ctx, struct kap_error *err);
 
 /* Bytes of operations that the latest process left, by the heads of the blocks. */
-size_t kap_redo_left(const char *path);
+size_t kap_redo_leftover_bytes(const char *path);
 
 /* Files PATH0 and PATH1, emptied durably. */
 enum kap_status kap_redo_open(const char *path, const char *const *statements, size_t nstatements,
@@ -30,15 +30,15 @@ enum kap_status kap_redo_open(const char *path, const char *const *statements, s
 void kap_redo_close(struct kap_redo *r, bool is_done); /* is_done: the database has everything */
 
 void kap_redo_add(struct kap_redo *r, uint64_t number, const struct kap_db_step *steps, size_t n);
-void kap_redo_take_back(struct kap_redo *r, uint64_t number); /* of an operation that was written */
+void kap_redo_cancel(struct kap_redo *r, uint64_t number); /* of an operation that was written */
 /* Writes what was added since. When it fails nothing of it counts as written. */
 enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err);
 /* After a failed write: whether the disk has room for so many bytes, and some more: else a few bytes in a last page would end
  * a full disk for a moment. */
-enum kap_status kap_redo_find_room(const struct kap_redo *r, size_t bytes, struct kap_error *err);
+enum kap_status kap_redo_check_space(const struct kap_redo *r, size_t bytes, struct kap_error *err);
 bool kap_redo_sync(struct kap_redo *r);          /* false: it has to be called again */
 size_t kap_redo_bytes(const struct kap_redo *r); /* in the file that is being written */
 /* The other file's turn: the database has all that is in that, durably. Syncs the present one. */
-void kap_redo_turn(struct kap_redo *r);
+void kap_redo_switch_file(struct kap_redo *r);
 
 #endif

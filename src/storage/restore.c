@@ -16,7 +16,7 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
 }
 
 /* One text that a statement answers; "": it has none. */
-static void ask(sqlite3 *db, const char *sql, char *ret, size_t size)
+static void query_text(sqlite3 *db, const char *sql, char *ret, size_t size)
 {
     sqlite3_stmt *st = NULL;
     ret[0] = '\0';
@@ -26,27 +26,28 @@ static void ask(sqlite3 *db, const char *sql, char *ret, size_t size)
     sqlite3_finalize(st);
 }
 
-static enum kap_status check(const char *path, const char *name, struct kap_error *err)
+static enum kap_status check_backup(const char *path, const char *name, struct kap_error *err)
 {
     sqlite3 *db = NULL;
-    char sound[256] = "", entries[32] = "";
+    char check_result[256] = "", entries[32] = "";
     if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK) {
-        ask(db, "PRAGMA quick_check(1)", sound, sizeof sound);
-        ask(db, "SELECT count(*) FROM entry", entries, sizeof entries);
+        query_text(db, "PRAGMA quick_check(1)", check_result, sizeof check_result);
+        query_text(db, "SELECT count(*) FROM entry", entries, sizeof entries);
     }
     sqlite3_close(db);
-    if (strcmp(sound, "ok") != 0)
-        return kap_fail(err, KAP_EINVAL, "%s is damaged, or no backup%s%s", name, sound[0] ? ": " : "", sound);
+    if (strcmp(check_result, "ok") != 0)
+        return kap_fail(err, KAP_EINVAL, "%s is damaged, or no backup%s%s", name, check_result[0] ? ": " : "",
+                        check_result);
     return entries[0] ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no backup of definitions", name);
 }
 
 /* The old database and its log, under another name; they stay where they are until the new one is in place. */
-static enum kap_status keep_old(const char *catalog, bool *ret_kept, struct kap_error *err)
+static enum kap_status link_old_database(const char *catalog, bool *ret_kept, struct kap_error *err)
 {
-    static const char *const beside[] = { "", "-wal" };
-    for (size_t i = 0; i < KAP_COUNT(beside); i++) {
-        KAP_AUTO_FREE char *from = kap_asprintf("%s%s", catalog, beside[i]);
-        KAP_AUTO_FREE char *to = kap_asprintf("%s.before-restore%s", catalog, beside[i]);
+    static const char *const suffixes[] = { "", "-wal" };
+    for (size_t i = 0; i < KAP_COUNT(suffixes); i++) {
+        KAP_AUTO_FREE char *from = kap_asprintf("%s%s", catalog, suffixes[i]);
+        KAP_AUTO_FREE char *to = kap_asprintf("%s.before-restore%s", catalog, suffixes[i]);
         (void)unlink(to);
         const bool is_kept = link(from, to) == 0;
         if (!is_kept && errno != ENOENT)
@@ -59,17 +60,17 @@ static enum kap_status keep_old(const char *catalog, bool *ret_kept, struct kap_
 enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
-                       *fresh = kap_asprintf("%s.restored", catalog);
+                       *new_path = kap_asprintf("%s.restored", catalog);
     *ret_kept = false;
-    enum kap_status st = kap_file_copy(backup, fresh, err);
+    enum kap_status st = kap_file_copy(backup, new_path, err);
     if (st == KAP_OK)
-        st = check(fresh, backup, err);
+        st = check_backup(new_path, backup, err);
     if (st == KAP_OK)
-        st = keep_old(catalog, ret_kept, err);
-    if (st == KAP_OK && rename(fresh, catalog) != 0)
+        st = link_old_database(catalog, ret_kept, err);
+    if (st == KAP_OK && rename(new_path, catalog) != 0)
         st = fail_errno(err, "replace", catalog);
     if (st != KAP_OK) {
-        (void)unlink(fresh);
+        (void)unlink(new_path);
         return st;
     }
     KAP_AUTO_FREE char *log = kap_asprintf("%s-wal", catalog), *index = kap_asprintf("%s-shm", catalog);
@@ -84,10 +85,10 @@ bool kap_restore_is_backup(const char *path)
     enum { WRITE_VERSION = 18, WITHOUT_LOG = 1 };
     char head[WRITE_VERSION + 1] = { 0 };
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const bool whole = fd >= 0 && read(fd, head, sizeof head) == (ssize_t)sizeof head;
+    const bool has_header = fd >= 0 && read(fd, head, sizeof head) == (ssize_t)sizeof head;
     if (fd >= 0)
         close(fd);
-    return whole && memcmp(head, "SQLite format 3", 16) == 0 && head[WRITE_VERSION] == WITHOUT_LOG;
+    return has_header && memcmp(head, "SQLite format 3", 16) == 0 && head[WRITE_VERSION] == WITHOUT_LOG;
 }
 
 bool kap_restore_has_entry(const char *path, int kind, const char *id)
@@ -96,7 +97,7 @@ bool kap_restore_has_entry(const char *path, int kind, const char *id)
     char sql[256], found[2] = "";
     sqlite3_snprintf(sizeof sql, sql, "SELECT 1 FROM entry WHERE kind = %d AND id = %Q AND NOT deleted", kind, id);
     if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK)
-        ask(db, sql, found, sizeof found);
+        query_text(db, sql, found, sizeof found);
     sqlite3_close(db);
     return found[0];
 }
@@ -104,6 +105,6 @@ bool kap_restore_has_entry(const char *path, int kind, const char *id)
 bool kap_restore_finish(const char *data_dir)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir), *log = kap_asprintf("%s-wal", catalog),
-                       *aside = kap_asprintf("%s-wal.old", catalog);
-    return kap_restore_is_backup(catalog) && access(log, F_OK) == 0 && rename(log, aside) == 0;
+                       *old_log = kap_asprintf("%s-wal.old", catalog);
+    return kap_restore_is_backup(catalog) && access(log, F_OK) == 0 && rename(log, old_log) == 0;
 }

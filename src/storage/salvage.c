@@ -33,7 +33,7 @@ static size_t get16(const uint8_t *p)
     return (size_t)p[0] << 8 | p[1];
 }
 
-static size_t size_of(int fd)
+static size_t get_file_size(int fd)
 {
     struct stat st;
     return fd >= 0 && fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
@@ -68,7 +68,7 @@ static void add_to_sum(uint32_t sum[2], const uint8_t *p, size_t n, bool is_big_
     }
 }
 
-static bool sum_is(const uint32_t sum[2], const uint8_t *stored)
+static bool sum_equals(const uint32_t sum[2], const uint8_t *stored)
 {
     return sum[0] == get32(stored) && sum[1] == get32(stored + 4);
 }
@@ -79,7 +79,7 @@ static bool is_intact(const uint8_t *frame, const uint8_t *sum_before, bool is_b
     uint32_t sum[2] = { get32(sum_before), get32(sum_before + 4) };
     add_to_sum(sum, frame, 8, is_big_endian);
     add_to_sum(sum, frame + FRAME_HEADER, PAGE, is_big_endian);
-    return get32(frame) != 0 && get32(frame) < PAGES_MAX && sum_is(sum, frame + 16);
+    return get32(frame) != 0 && get32(frame) < PAGES_MAX && sum_equals(sum, frame + 16);
 }
 
 /* A log is written from its beginning again with another salt, so frames with an earlier salt may follow the last one. SQLite
@@ -110,7 +110,7 @@ static void read_frames(struct log *l, size_t size)
     const bool has_magic = (get32(header) & ~1u) == LOG_MAGIC;
     const bool is_big_endian = has_magic ? get32(header) & 1 : __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__;
     add_to_sum(sum, header, 24, is_big_endian);
-    bool has_salt = has_magic && sum_is(sum, header + 24), has_gap = false;
+    bool has_salt = has_magic && sum_equals(sum, header + 24), has_gap = false;
     l->is_damaged = !has_salt;
     memcpy(salt, header + 16, sizeof salt);
     memcpy(sum_before, header + 24, sizeof sum_before);
@@ -142,8 +142,8 @@ static struct log open_log(const char *path)
 {
     KAP_AUTO_FREE char *name = kap_asprintf("%s-wal", path);
     struct log l = { .fd = open(name, O_RDONLY | O_CLOEXEC) };
-    if (size_of(l.fd) > 0)
-        read_frames(&l, size_of(l.fd));
+    if (get_file_size(l.fd) > 0)
+        read_frames(&l, get_file_size(l.fd));
     return l;
 }
 
@@ -167,20 +167,20 @@ struct image {
     int fd;
     struct log log;
     size_t npages;
-    size_t *in_log; /* by page number: where its latest version is; 0: in the database */
+    size_t *log_offsets; /* by page number: where its latest version is; 0: in the database */
     bool *is_free;
 };
 
 static struct image open_image(const char *path)
 {
     struct image im = { .fd = open(path, O_RDONLY | O_CLOEXEC), .log = open_log(path) };
-    im.npages = (size_of(im.fd) + PAGE - 1) / PAGE;
+    im.npages = (get_file_size(im.fd) + PAGE - 1) / PAGE;
     for (size_t i = 0; i < im.log.n; i++)
         im.npages = KAP_MAX(im.npages, (size_t)im.log.frames[i].page);
-    im.in_log = KAP_ARRAY(size_t, im.npages + 1);
+    im.log_offsets = KAP_ARRAY(size_t, im.npages + 1);
     im.is_free = KAP_ARRAY(bool, im.npages + 1);
     for (size_t i = 0; i < im.log.n; i++)
-        im.in_log[im.log.frames[i].page] = im.log.frames[i].at;
+        im.log_offsets[im.log.frames[i].page] = im.log.frames[i].at;
     return im;
 }
 
@@ -189,7 +189,7 @@ static void close_image(struct image *im)
     if (im->fd >= 0)
         close(im->fd);
     close_log(&im->log);
-    kap_free(im->in_log);
+    kap_free(im->log_offsets);
     kap_free(im->is_free);
 }
 
@@ -197,8 +197,8 @@ static bool read_page(const struct image *im, size_t number, uint8_t to[PAGE])
 {
     if (number == 0 || number > im->npages)
         return false;
-    if (im->in_log[number])
-        read_at(im->log.fd, im->in_log[number], to, PAGE);
+    if (im->log_offsets[number])
+        read_at(im->log.fd, im->log_offsets[number], to, PAGE);
     else
         read_at(im->fd, (number - 1) * PAGE, to, PAGE);
     return true;
@@ -224,12 +224,12 @@ static void find_free_pages(struct image *im)
 
 /* ---- records ---- */
 
-struct bytes {
+struct cursor {
     const uint8_t *p, *end;
     bool is_bad;
 };
 
-static uint64_t get_varint(struct bytes *b)
+static uint64_t get_varint(struct cursor *b)
 {
     uint64_t v = 0;
     for (int i = 0; b->p < b->end; i++) {
@@ -245,7 +245,7 @@ static uint64_t get_varint(struct bytes *b)
 }
 
 /* No table of ours has a floating-point value. */
-static bool read_value(uint64_t type, struct bytes *body, struct kap_db_value *ret)
+static bool read_value(uint64_t type, struct cursor *body, struct kap_db_value *ret)
 {
     static const uint8_t int_bytes[] = { 0, 1, 2, 3, 4, 6, 8 };
     enum { FLOAT = 7, ZERO = 8, ONE = 9, FIRST_BLOB = 12 };
@@ -272,11 +272,11 @@ static bool read_value(uint64_t type, struct bytes *body, struct kap_db_value *r
 static bool read_record(struct kap_str payload, struct kap_salvaged_record *ret)
 {
     const uint8_t *start = (const uint8_t *)payload.p;
-    struct bytes types = { .p = start, .end = start + payload.n };
+    struct cursor types = { .p = start, .end = start + payload.n };
     const uint64_t header_bytes = get_varint(&types);
     if (types.is_bad || header_bytes > payload.n)
         return false;
-    struct bytes body = { .p = start + header_bytes, .end = types.end };
+    struct cursor body = { .p = start + header_bytes, .end = types.end };
     for (types.end = body.p; types.p < types.end; ret->n++)
         if (ret->n == KAP_SALVAGE_COLUMNS || !read_value(get_varint(&types), &body, &ret->values[ret->n]))
             return false;
@@ -284,7 +284,7 @@ static bool read_record(struct kap_str payload, struct kap_salvaged_record *ret)
 }
 
 /* The part of a record that is in its cell. The rest is in a chain of overflow pages. */
-static size_t local_bytes(uint64_t n, bool has_rowid)
+static size_t count_local_bytes(uint64_t n, bool has_rowid)
 {
     const size_t most = has_rowid ? PAGE - 35 : (PAGE - 12) * 64 / 255 - 23, least = (PAGE - 12) * 32 / 255 - 23;
     if (n <= most)
@@ -293,12 +293,12 @@ static size_t local_bytes(uint64_t n, bool has_rowid)
     return rest <= most ? rest : least;
 }
 
-static bool read_cell(const struct image *im, struct bytes cell, struct kap_buf *payload,
+static bool read_cell(const struct image *im, struct cursor cell, struct kap_buf *payload,
                       struct kap_salvaged_record *ret)
 {
     const uint64_t n = get_varint(&cell);
     ret->rowid = ret->has_rowid ? (int64_t)get_varint(&cell) : 0;
-    const size_t local = local_bytes(n, ret->has_rowid);
+    const size_t local = count_local_bytes(n, ret->has_rowid);
     if (cell.is_bad || n == 0 || n / PAGE > im->npages || local + (local < n ? 4 : 0) > (size_t)(cell.end - cell.p))
         return false;
     kap_buf_reset(payload);
@@ -338,7 +338,7 @@ void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_s
             const size_t at = get16(page + pointers + 2 * i) + child_bytes;
             struct kap_salvaged_record record = { .has_rowid = page[0] == LEAF_TABLE };
             if (at > pointers && at < PAGE &&
-                read_cell(&im, (struct bytes){ .p = page + at, .end = page + PAGE }, &payload, &record))
+                read_cell(&im, (struct cursor){ .p = page + at, .end = page + PAGE }, &payload, &record))
                 fn(ctx, &record);
         }
     }

@@ -14,7 +14,7 @@
 
 /* A log with `leaves_room` keeps a twentieth of the disk free, or this much if that is less. */
 #define RESERVE_BYTES (256u << 20)
-enum { RESERVE_SHARE = 20, LOOK_BYTES = 256 << 10 };
+enum { RESERVE_SHARE = 20, CHECK_SPACE_BYTES = 256 << 10 };
 
 /* --- segments --- */
 
@@ -37,15 +37,15 @@ static void count_record(const struct kap_seglog *log, struct kap_segment *s, co
     s->items += r->items;
     s->oldest_ns = KAP_MIN(s->oldest_ns, r->time_ns);
     s->newest_ns = KAP_MAX(s->newest_ns, r->time_ns);
-    if (s->nmarks < KAP_SEGMENT_MARKS && end >= (s->nmarks + 1) * (log->opts.segment_bytes / KAP_SEGMENT_MARKS))
-        s->marks[s->nmarks++] = (struct kap_segment_mark){ end, s->newest_ns };
+    if (s->nindex < KAP_SEGMENT_INDEX_MAX && end >= (s->nindex + 1) * (log->opts.segment_bytes / KAP_SEGMENT_INDEX_MAX))
+        s->index[s->nindex++] = (struct kap_segment_index_entry){ end, s->newest_ns };
 }
 
 uint64_t kap_segment_find(const struct kap_segment *s, int64_t from_ns)
 {
     uint64_t offset = 0;
-    for (size_t i = 0; i < s->nmarks && s->marks[i].newest_ns < from_ns; i++)
-        offset = s->marks[i].offset;
+    for (size_t i = 0; i < s->nindex && s->index[i].newest_ns < from_ns; i++)
+        offset = s->index[i].offset;
     return offset;
 }
 
@@ -59,17 +59,17 @@ uint64_t kap_seglog_bytes(const struct kap_seglog *log)
 
 /* On a full disk the file keeps the name of an open one, and the next start tries again. The sync comes first, so that a
  * power cut leaves no sealed file with holes. */
-static void seal(const struct kap_seglog *log, struct kap_segment *s, int fd)
+static void seal_segment(const struct kap_seglog *log, struct kap_segment *s, int fd)
 {
     if (!log->opts.format->sealed_suffix)
         return;
-    KAP_AUTO_BUF struct kap_buf end = { 0 };
+    KAP_AUTO_BUF struct kap_buf trailer = { 0 };
     KAP_AUTO_FREE char *open = kap_segment_path(log->opts.format, log->folder, s->number, false);
     KAP_AUTO_FREE char *sealed = kap_segment_path(log->opts.format, log->folder, s->number, true);
-    if (log->opts.seals)
-        log->opts.seals(log->opts.ctx, &end);
-    if (kap_write_at(fd, s->bytes, kap_buf_str(&end)) && kap_sync_log_file(fd, open, NULL)) {
-        s->bytes += end.n;
+    if (log->opts.write_trailer)
+        log->opts.write_trailer(log->opts.ctx, &trailer);
+    if (kap_write_at(fd, s->bytes, kap_buf_str(&trailer)) && kap_sync_log_file(fd, open, NULL)) {
+        s->bytes += trailer.n;
         (void)rename(open, sealed);
     }
 }
@@ -111,10 +111,10 @@ void kap_seglog_trim(struct kap_seglog *log, uint64_t most_bytes, int64_t before
 }
 
 /* The oldest segments go for the newest records. They stay if that would not be enough. */
-static enum kap_status make_room(struct kap_seglog *log, struct kap_error *err)
+static enum kap_status free_disk_space(struct kap_seglog *log, struct kap_error *err)
 {
     struct statvfs fs;
-    if (log->opts.leaves_room && statvfs(log->folder, &fs) == 0) {
+    if (log->opts.reserves_disk_space && statvfs(log->folder, &fs) == 0) {
         const uint64_t reserve = KAP_MIN((uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE, (uint64_t)RESERVE_BYTES);
         const uint64_t left = (uint64_t)fs.f_bavail * fs.f_frsize, missing = left < reserve ? reserve - left : 0;
         const uint64_t bytes = kap_seglog_bytes(log);
@@ -122,13 +122,13 @@ static enum kap_status make_room(struct kap_seglog *log, struct kap_error *err)
             return kap_fail(err, KAP_EIO, "the disk of %s is nearly full", log->folder);
         kap_seglog_trim(log, bytes - missing, INT64_MIN);
     }
-    log->unlooked_bytes = 0;
+    log->unchecked_bytes = 0;
     return KAP_OK;
 }
 
 /* --- writing --- */
 
-void kap_seglog_end(struct kap_seglog *log)
+void kap_seglog_end_segment(struct kap_seglog *log)
 {
     if (log->fd < 0)
         return;
@@ -137,7 +137,7 @@ void kap_seglog_end(struct kap_seglog *log)
         log->last_number--;
         return;
     }
-    seal(log, &log->v[log->n - 1], log->fd);
+    seal_segment(log, &log->v[log->n - 1], log->fd);
     kap_close(&log->fd);
 }
 
@@ -146,20 +146,20 @@ static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *e
     KAP_AUTO_BUF struct kap_buf head = { 0 };
     if (log->opts.syncs_full_segments)
         (void)kap_seglog_sync(log); /* A failure raises a problem, and must not keep later records from the disk. */
-    kap_seglog_end(log);
+    kap_seglog_end_segment(log);
     KAP_TRY(kap_seglog_make_folder(log, err));
-    KAP_TRY(make_room(log, err));
+    KAP_TRY(free_disk_space(log, err));
     kap_buf_adds(&head, log->opts.format->first_line);
-    if (log->opts.heads)
-        log->opts.heads(log->opts.ctx, &head);
+    if (log->opts.write_head)
+        log->opts.write_head(log->opts.ctx, &head);
     KAP_AUTO_FREE char *path = kap_segment_path(log->opts.format, log->folder, log->last_number + 1, false);
     /* A kill must not leave an empty segment, which the next start would report as damaged. */
-    KAP_AUTO_FREE char *unnamed = kap_asprintf("%s/next", log->folder);
-    log->fd = open(unnamed, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head)) || rename(unnamed, path) != 0) {
+    KAP_AUTO_FREE char *temp_path = kap_asprintf("%s/next", log->folder);
+    log->fd = open(temp_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head)) || rename(temp_path, path) != 0) {
         (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
         if (log->fd >= 0)
-            (void)unlink(unnamed);
+            (void)unlink(temp_path);
         kap_close(&log->fd);
         return KAP_EIO;
     }
@@ -176,49 +176,50 @@ bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t s
 static bool belongs_to(const struct kap_seglog *log, const struct kap_segment *s, struct kap_segment_record r)
 {
     if (log->opts.format->is_ordered)
-        return !r.begins;
+        return !r.begins_segment;
     const uint64_t span_ns = (uint64_t)KAP_MAX(s->newest_ns, r.time_ns) - (uint64_t)KAP_MIN(s->oldest_ns, r.time_ns);
     return kap_segment_is_empty(s) || !kap_seglog_is_full(log, s->bytes, span_ns);
 }
 
 /* Wholly or not at all. A file whose torn end cannot be cut off must not be continued. */
-static enum kap_status append(struct kap_seglog *log, uint64_t offset, struct kap_str records, struct kap_error *err)
+static enum kap_status append_records(struct kap_seglog *log, uint64_t offset, struct kap_str records,
+                                      struct kap_error *err)
 {
-    if (log->unlooked_bytes + records.n > LOOK_BYTES)
-        KAP_TRY(make_room(log, err));
+    if (log->unchecked_bytes + records.n > CHECK_SPACE_BYTES)
+        KAP_TRY(free_disk_space(log, err));
     if (!kap_write_at(log->fd, offset, records)) {
         (void)kap_fail(err, KAP_EIO, "%s: %s", log->folder, strerror(errno));
         if (ftruncate(log->fd, (off_t)offset) != 0)
             kap_close(&log->fd);
         return KAP_EIO;
     }
-    log->unlooked_bytes += records.n;
-    for (size_t at = 0, n; log->opts.wrote && at < records.n; at += n) {
+    log->unchecked_bytes += records.n;
+    for (size_t at = 0, n; log->opts.on_written && at < records.n; at += n) {
         n = log->opts.format->describe(records.p + at).bytes.n;
-        log->opts.wrote(log->opts.ctx, offset + at, kap_strn(records.p + at, n));
+        log->opts.on_written(log->opts.ctx, offset + at, kap_strn(records.p + at, n));
     }
     return KAP_OK;
 }
 
 /* Writes the first records, as many as belong to one segment, and removes them from `records`. */
-static enum kap_status write_some(struct kap_seglog *log, struct kap_str *records, struct kap_error *err)
+static enum kap_status write_to_segment(struct kap_seglog *log, struct kap_str *records, struct kap_error *err)
 {
     if (log->fd < 0 || !belongs_to(log, &log->v[log->n - 1], log->opts.format->describe(records->p)))
         KAP_TRY(begin_segment(log, err));
-    struct kap_segment after = log->v[log->n - 1];
+    struct kap_segment updated = log->v[log->n - 1];
     size_t n = 0;
     while (n < records->n) {
         const struct kap_segment_record r = log->opts.format->describe(records->p + n);
-        if (n && !belongs_to(log, &after, r))
+        if (n && !belongs_to(log, &updated, r))
             break;
         n += r.bytes.n;
-        after.bytes += r.bytes.n;
-        count_record(log, &after, &r, after.bytes);
+        updated.bytes += r.bytes.n;
+        count_record(log, &updated, &r, updated.bytes);
     }
-    KAP_TRY(append(log, after.bytes - n, kap_strn(records->p, n), err));
-    log->v[log->n - 1] = after;
+    KAP_TRY(append_records(log, updated.bytes - n, kap_strn(records->p, n), err));
+    log->v[log->n - 1] = updated;
     *records = kap_strn(records->p + n, records->n - n);
-    kap_seglog_trim(log, log->opts.most_bytes, INT64_MIN);
+    kap_seglog_trim(log, log->opts.max_bytes, INT64_MIN);
     return KAP_OK;
 }
 
@@ -227,14 +228,14 @@ enum kap_status kap_seglog_write(struct kap_seglog *log, struct kap_error *err)
     enum kap_status st = KAP_OK;
     struct kap_str left = kap_buf_str(&log->writing);
     while (left.n && st == KAP_OK)
-        st = write_some(log, &left, err);
+        st = write_to_segment(log, &left, err);
     if (left.n)
         memmove(log->writing.p, left.p, left.n);
     log->writing.n = left.n;
     return st;
 }
 
-void kap_seglog_take(struct kap_seglog *log)
+void kap_seglog_take_waiting(struct kap_seglog *log)
 {
     const struct kap_buf spare = log->writing;
     if (spare.n)
@@ -254,18 +255,18 @@ bool kap_seglog_sync(struct kap_seglog *log)
 
 /* --- reading --- */
 
-int kap_seglog_place_cmp(struct kap_seglog_place a, struct kap_seglog_place b)
+int kap_seglog_position_cmp(struct kap_seglog_position a, struct kap_seglog_position b)
 {
     if (a.segment != b.segment)
         return a.segment < b.segment ? -1 : 1;
     return a.offset < b.offset ? -1 : a.offset > b.offset;
 }
 
-struct kap_seglog_place kap_seglog_tail(const struct kap_seglog *log)
+struct kap_seglog_position kap_seglog_tail(const struct kap_seglog *log)
 {
     const struct kap_segment *last = log->n ? &log->v[log->n - 1] : NULL;
-    return last ? (struct kap_seglog_place){ last->number, last->bytes, last->items }
-                : (struct kap_seglog_place){ .segment = log->last_number + 1 };
+    return last ? (struct kap_seglog_position){ last->number, last->bytes, last->items }
+                : (struct kap_seglog_position){ .segment = log->last_number + 1 };
 }
 
 bool kap_seglog_read(const struct kap_seglog *log, const struct kap_segment *s, uint64_t offset,
@@ -282,12 +283,12 @@ bool kap_seglog_read(const struct kap_seglog *log, const struct kap_segment *s, 
     return true;
 }
 
-bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_place *at,
-                     struct kap_seglog_place end, struct kap_seglog_walk *w, struct kap_segment_record *ret)
+bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_position *at,
+                     struct kap_seglog_position end, struct kap_seglog_walk *w, struct kap_segment_record *ret)
 {
-    if (at->segment < s->number && kap_seglog_place_cmp(*at, end) < 0)
-        *at = (struct kap_seglog_place){ .segment = s->number };
-    if (at->segment != s->number || kap_seglog_place_cmp(*at, end) >= 0)
+    if (at->segment < s->number && kap_seglog_position_cmp(*at, end) < 0)
+        *at = (struct kap_seglog_position){ .segment = s->number };
+    if (at->segment != s->number || kap_seglog_position_cmp(*at, end) >= 0)
         return false;
     const uint64_t until = s->number == end.segment ? end.offset : s->bytes;
     if (kap_seglog_read(log, s, at->offset, &w->in)) {
@@ -295,12 +296,12 @@ bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, 
         w->in.bytes = until;
         if (kap_segment_next(&w->in, ret)) {
             w->damaged += w->in.at - ret->bytes.n - at->offset;
-            *at = (struct kap_seglog_place){ s->number, w->in.at, at->items + ret->items };
+            *at = (struct kap_seglog_position){ s->number, w->in.at, at->items + ret->items };
             return true;
         }
     }
     w->damaged += until - KAP_MIN(at->offset, until);
-    *at = s->number == end.segment ? end : (struct kap_seglog_place){ .segment = s->number + 1 };
+    *at = s->number == end.segment ? end : (struct kap_seglog_position){ .segment = s->number + 1 };
     return false;
 }
 
@@ -350,7 +351,7 @@ bool kap_seglog_cut(const struct kap_seglog *log, struct kap_segment *s, uint64_
     const bool is_cut = fd >= 0 && ftruncate(fd, (off_t)bytes) == 0;
     if (is_cut) {
         s->bytes = bytes;
-        seal(log, s, fd);
+        seal_segment(log, s, fd);
     }
     kap_close(&fd);
     return is_cut;
@@ -365,7 +366,7 @@ void kap_seglog_continue(struct kap_seglog *log)
 
 void kap_seglog_done(struct kap_seglog *log)
 {
-    kap_seglog_end(log);
+    kap_seglog_end_segment(log);
     kap_buf_done(&log->waiting);
     kap_buf_done(&log->writing);
     kap_free(log->v);

@@ -11,16 +11,16 @@
 #include "base/steady_clock.h"
 #include "storage/segment.h"
 
-enum { KAP_SEGMENT_MARKS = 32 };
+enum { KAP_SEGMENT_INDEX_MAX = 32 };
 
 struct kap_segment {
     uint64_t number, bytes;
     int64_t items, oldest_ns, newest_ns; /* of its records */
-    size_t nmarks;
-    struct kap_segment_mark { /* a border between two records, so that a reader can begin there */
+    size_t nindex;
+    struct kap_segment_index_entry { /* a border between two records, so that a reader can begin there */
         uint64_t offset;
         int64_t newest_ns; /* of all records before it */
-    } marks[KAP_SEGMENT_MARKS];
+    } index[KAP_SEGMENT_INDEX_MAX];
 };
 
 static inline bool kap_segment_is_empty(const struct kap_segment *s)
@@ -33,15 +33,15 @@ uint64_t kap_segment_find(const struct kap_segment *s, int64_t from_ns);
 
 struct kap_seglog_options {
     const struct kap_segment_format *format;
-    uint64_t most_bytes, segment_bytes; /* of all segments; at which one is full */
-    int64_t span_ns;          /* of the times in a segment, so that a record is deleted near its own; 0: any */
-    bool leaves_room;         /* on the disk, for files that are more important */
+    uint64_t max_bytes, segment_bytes; /* of all segments; at which one is full */
+    int64_t span_ns;                   /* of the times in a segment, so that a record is deleted near its own; 0: any */
+    bool reserves_disk_space;          /* on the disk, for files that are more important */
     bool syncs_full_segments; /* so that kap_seglog_sync() covers all records; sealed segments are always synced */
     /* These may be NULL. They append the head of a new segment, learn of each record that the disk has
      * taken, and append the end of a segment that is sealed. */
-    void (*heads)(void *ctx, struct kap_buf *head);
-    void (*wrote)(void *ctx, uint64_t offset, struct kap_str record);
-    void (*seals)(void *ctx, struct kap_buf *end);
+    void (*write_head)(void *ctx, struct kap_buf *head);
+    void (*on_written)(void *ctx, uint64_t offset, struct kap_str record);
+    void (*write_trailer)(void *ctx, struct kap_buf *end);
     void *ctx;
 };
 
@@ -50,10 +50,10 @@ struct kap_seglog {
     char *folder;
     struct kap_segment *v; /* by number */
     size_t n, cap;
-    uint64_t last_number;    /* of all segments so far, also of those that are not listed */
-    int fd;                  /* of the last one; -1: the next record begins a segment */
-    bool has_new_name;       /* that is not durable yet */
-    uint64_t unlooked_bytes; /* written since the free space was looked at */
+    uint64_t last_number;     /* of all segments so far, also of those that are not listed */
+    int fd;                   /* of the last one; -1: the next record begins a segment */
+    bool has_new_name;        /* that is not durable yet */
+    uint64_t unchecked_bytes; /* written since the free space was looked at */
     struct kap_buf waiting, writing;
 };
 
@@ -76,12 +76,12 @@ void kap_seglog_continue(struct kap_seglog *log); /* the last segment gets furth
 
 bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t span_ns); /* is such a segment? */
 /* Moves what is waiting to `writing`, if that is empty. It counts as a use of both. */
-void kap_seglog_take(struct kap_seglog *log);
+void kap_seglog_take_waiting(struct kap_seglog *log);
 /* Writes the records of `writing`, and keeps the limit of size. Those that the disk does not take stay there, and leave
  * nothing in the file. */
 enum kap_status kap_seglog_write(struct kap_seglog *log, struct kap_error *err);
-bool kap_seglog_sync(struct kap_seglog *log); /* true: what the last segment has survives a power cut */
-void kap_seglog_end(struct kap_seglog *log);  /* closes the last segment, and seals it if the format does that */
+bool kap_seglog_sync(struct kap_seglog *log);        /* true: what the last segment has survives a power cut */
+void kap_seglog_end_segment(struct kap_seglog *log); /* closes the last segment, and seals it if the format does that */
 
 /* --- deleting --- */
 
@@ -96,12 +96,12 @@ void kap_seglog_forget(struct kap_seglog *log, size_t i); /* its file stays */
 
 /* --- reading --- */
 
-struct kap_seglog_place { /* a border between two records; zero: the beginning of the log */
+struct kap_seglog_position { /* a border between two records; zero: the beginning of the log */
     uint64_t segment, offset;
     int64_t items; /* of the segment, before it */
 };
-int kap_seglog_place_cmp(struct kap_seglog_place a, struct kap_seglog_place b);
-struct kap_seglog_place kap_seglog_tail(const struct kap_seglog *log); /* behind the last record */
+int kap_seglog_position_cmp(struct kap_seglog_position a, struct kap_seglog_position b);
+struct kap_seglog_position kap_seglog_tail(const struct kap_seglog *log); /* behind the last record */
 
 /* Puts a reader, open or not, at an offset of a segment; 0 is its beginning. It reads up to s->bytes. `s` may be a copy, so
  * that reading needs no lock. False: the file is gone. */
@@ -114,7 +114,7 @@ struct kap_seglog_walk { /* zeroed at first; its reader needs kap_segment_close(
 };
 /* The first record of `s` between `at` and `end`, borrowed until the next call. `at` moves behind it, or else behind `s` or
  * to `end`. So calls with each segment in turn give the records of the log. */
-bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_place *at,
-                     struct kap_seglog_place end, struct kap_seglog_walk *w, struct kap_segment_record *ret);
+bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_position *at,
+                     struct kap_seglog_position end, struct kap_seglog_walk *w, struct kap_segment_record *ret);
 
 #endif

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { AHEAD_BYTES = 8 << 10 }; /* that are read behind those that are needed */
+enum { READ_AHEAD_BYTES = 8 << 10 }; /* that are read behind those that are needed */
 
 /* --- names --- */
 
@@ -19,7 +19,7 @@ char *kap_segment_path(const struct kap_segment_format *f, const char *folder, u
                         is_sealed ? f->sealed_suffix : f->suffix);
 }
 
-static int ascending(const void *a, const void *b)
+static int compare_numbers(const void *a, const void *b)
 {
     const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
@@ -41,7 +41,7 @@ uint64_t *kap_segment_list(const struct kap_segment_format *f, const char *folde
                  (strcmp(end, f->suffix) == 0 || (f->sealed_suffix && strcmp(end, f->sealed_suffix) == 0));
     }
     closedir(dir);
-    qsort(v, found, sizeof *v, ascending);
+    qsort(v, found, sizeof *v, compare_numbers);
     for (size_t i = 0; i < found; i++) /* a file that is being renamed may be listed under both names */
         if (i == 0 || v[i] != v[i - 1])
             v[(*ret_n)++] = v[i];
@@ -74,7 +74,7 @@ int kap_segment_open_file(const struct kap_segment_format *f, const char *folder
 struct kap_str kap_segment_bytes(struct kap_segment_reader *r, uint64_t at, size_t n)
 {
     if (at < r->bytes && (at < r->window_at || KAP_MIN(at + n, r->bytes) > r->window_at + r->window.n)) {
-        const size_t wanted = (size_t)KAP_MIN((uint64_t)n + AHEAD_BYTES, r->bytes - at);
+        const size_t wanted = (size_t)KAP_MIN((uint64_t)n + READ_AHEAD_BYTES, r->bytes - at);
         r->has_failed |= !kap_read_at(r->fd, at, wanted, &r->window);
         r->window_at = at;
         if (r->window.n < wanted)
@@ -88,7 +88,7 @@ struct kap_str kap_segment_bytes(struct kap_segment_reader *r, uint64_t at, size
 static enum kap_segment_end check_first_line(struct kap_str line, struct kap_str found)
 {
     if (kap_str_has_prefix(found, line))
-        return KAP_SEGMENT_GOES_ON;
+        return KAP_SEGMENT_CONTINUES;
     if (kap_str_has_prefix(line, found))
         return KAP_SEGMENT_IS_TORN;
     const size_t version = line.n - 2;
@@ -111,10 +111,10 @@ bool kap_segment_open(const struct kap_segment_format *f, const char *folder, ui
     ret->format = f;
     ret->bytes = fstat(ret->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
     ret->end = check_first_line(line, kap_segment_bytes(ret, 0, 2 * line.n));
-    ret->has_first_line = ret->end == KAP_SEGMENT_GOES_ON;
+    ret->has_first_line = ret->end == KAP_SEGMENT_CONTINUES;
     ret->at = f->head_bytes ? f->head_bytes(ret) : ret->has_first_line ? line.n : 0;
     if (ret->end == KAP_SEGMENT_IS_DAMAGED && !f->is_ordered)
-        ret->end = KAP_SEGMENT_GOES_ON;
+        ret->end = KAP_SEGMENT_CONTINUES;
     return true;
 }
 
@@ -131,7 +131,7 @@ void kap_segment_seek(struct kap_segment_reader *r, uint64_t at)
     if (r->format->is_ordered && !r->has_first_line)
         return;
     const bool exists = at <= r->bytes && (!r->has_first_line || at >= strlen(r->format->first_line));
-    r->end = exists ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_DAMAGED;
+    r->end = exists ? KAP_SEGMENT_CONTINUES : KAP_SEGMENT_IS_DAMAGED;
     r->at = exists ? at : r->at;
 }
 
@@ -158,20 +158,20 @@ static enum kap_segment_end read_record(struct kap_segment_reader *r, uint64_t a
     if (n > r->bytes - at)
         return KAP_SEGMENT_IS_TORN;
     ret->bytes = kap_segment_bytes(r, at, n);
-    return ret->bytes.n == n && r->format->is_intact(ret->bytes) ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_DAMAGED;
+    return ret->bytes.n == n && r->format->is_intact(ret->bytes) ? KAP_SEGMENT_CONTINUES : KAP_SEGMENT_IS_DAMAGED;
 }
 
 bool kap_segment_next(struct kap_segment_reader *r, struct kap_segment_record *ret)
 {
-    if (r->end != KAP_SEGMENT_GOES_ON)
+    if (r->end != KAP_SEGMENT_CONTINUES)
         return false;
     uint64_t at = r->at;
     r->end = read_record(r, at, ret);
     /* The length of a damaged record means nothing, so the search continues at each following byte. */
-    while (r->end != KAP_SEGMENT_GOES_ON && !r->format->is_ordered && ++at < r->bytes)
-        if (read_record(r, at, ret) == KAP_SEGMENT_GOES_ON)
-            r->end = KAP_SEGMENT_GOES_ON;
-    if (r->end != KAP_SEGMENT_GOES_ON)
+    while (r->end != KAP_SEGMENT_CONTINUES && !r->format->is_ordered && ++at < r->bytes)
+        if (read_record(r, at, ret) == KAP_SEGMENT_CONTINUES)
+            r->end = KAP_SEGMENT_CONTINUES;
+    if (r->end != KAP_SEGMENT_CONTINUES)
         return false;
     r->skipped += at - r->at;
     r->at = at + ret->bytes.n;

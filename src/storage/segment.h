@@ -9,9 +9,9 @@
 struct kap_segment_record {
     struct kap_str bytes; /* with its head */
     int64_t time_ns;
-    uint32_t items;  /* what the user counts, such as points */
-    bool is_garbage; /* no record has such a head */
-    bool begins;     /* it is the first one of a segment of an ordered format */
+    uint32_t items;      /* what the user counts, such as points */
+    bool is_garbage;     /* no record has such a head */
+    bool begins_segment; /* it is the first one of a segment of an ordered format */
 };
 
 struct kap_segment_reader;
@@ -43,7 +43,7 @@ int kap_segment_open_file(const struct kap_segment_format *f, const char *folder
 /* --- reading --- */
 
 enum kap_segment_end {
-    KAP_SEGMENT_GOES_ON,
+    KAP_SEGMENT_CONTINUES,
     KAP_SEGMENT_ENDS,    /* behind a record */
     KAP_SEGMENT_IS_TORN, /* within a record, or within the first line */
     KAP_SEGMENT_IS_DAMAGED,

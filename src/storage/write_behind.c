@@ -15,27 +15,27 @@
 
 enum {
     QUEUE_BYTES = 256 << 20,
-    FULL_OPERATIONS = 8192,  /* waiting and not taken back: are not kept waiting for company */
-    LOG_BYTES = 128 << 20,   /* of one file, when the database keeps up */
-    FEED = 1024,             /* operations that are handed to the database at a time */
-    RETRY_MS = 250,          /* while nothing can be written */
-    ROOM_BYTES = 65536,      /* a disk with less is full */
-    SYNC_BEHIND_MS = 8,      /* and one before the group is written, and a little for the sync itself */
-    UNUSED_MS = 100,         /* before a longer wait, spare memory is freed */
-    POLL_MS = 5,             /* while the database has more to do than it can */
-    BURST_BYTES = 256 << 10, /* of operations: they are written to the database when the burst is over: when.. */
-    CALM_BYTES = 128 << 10,  /* ..less than this arrives.. */
-    CALM = 5,                /* ..in this part of the time that they would wait */
+    FULL_GROUP_OPERATIONS = 8192, /* waiting and not taken back: are not kept waiting for company */
+    LOG_BYTES = 128 << 20,        /* of one file, when the database keeps up */
+    APPLY_OPERATIONS = 1024,      /* operations that are handed to the database at a time */
+    RETRY_MS = 250,               /* while nothing can be written */
+    MIN_FREE_BYTES = 65536,       /* a disk with less is full */
+    SYNC_DELAY_MS = 8,            /* and one before the group is written, and a little for the sync itself */
+    UNUSED_MS = 100,              /* before a longer wait, spare memory is freed */
+    POLL_MS = 5,                  /* while the database has more to do than it can */
+    BURST_BYTES = 256 << 10,      /* of operations: they are written to the database when the burst is over: when.. */
+    CALM_BYTES = 128 << 10,       /* ..less than this arrives.. */
+    CALM_DIVISOR = 5,             /* ..in this part of the time that they would wait */
 };
 
-enum place { QUEUED, IN_WORK, RECENT, OLDER };
+enum stage { QUEUED, LOGGING, RECENT, OLDER };
 
 /* Its values and their bytes stand behind the steps. */
 struct operation {
     struct operation *next, *prev;
     size_t bytes;
-    enum place place;
-    bool undone; /* while it was being logged */
+    enum stage stage;
+    bool is_cancelled; /* while it was being logged */
     kap_db_done_fn done;
     void *ctx;
     uint64_t token;
@@ -57,25 +57,25 @@ struct kap_write_behind {
     struct kap_redo *redo; /* the thread's; NULL: there is no room yet */
     struct kap_write_behind_times times;
     pthread_t thread;
-    bool started;
+    bool has_thread;
 
     kap_mutex lock; /* all below */
-    pthread_cond_t work, room, idle;
-    struct list queue, in_work;
-    struct list recent, older;     /* logged, in this file and in the other one, and not yet handed to the database */
-    struct kap_map *names;         /* of operations that the database has not got */
-    size_t waiting;                /* of the queued, those that are not taken back */
-    _Atomic size_t bytes;          /* read without the lock */
-    struct kap_free_list spares;   /* for operations */
-    uint64_t last_number, *undone; /* numbers of logged ones, for the log */
-    size_t nundone, undone_cap;
-    int64_t first_at_ns, recent_at_ns; /* when the lists began to fill */
-    int64_t busy_at_ns;                /* when CALM_BYTES had arrived the last time */
-    size_t arrived_bytes;              /* since then */
-    size_t flushing, settling;         /* callers that wait */
-    bool handing_on;                   /* operations are between the lists and the database */
-    bool closing;
-    _Atomic bool failing; /* read without the lock */
+    pthread_cond_t work, space, idle;
+    struct list queue, logging;
+    struct list recent, older;      /* logged, in this file and in the other one, and not yet handed to the database */
+    struct kap_map *names;          /* of operations that the database has not got */
+    size_t nqueued;                 /* of the queued, those that are not taken back */
+    _Atomic size_t bytes;           /* read without the lock */
+    struct kap_free_list free_list; /* for operations */
+    uint64_t last_number, *cancelled; /* numbers of logged ones, for the log */
+    size_t ncancelled, cancelled_cap;
+    int64_t first_at_ns, recent_at_ns;   /* when the lists began to fill */
+    int64_t busy_at_ns;                  /* when CALM_BYTES had arrived the last time */
+    size_t arrived_bytes;                /* since then */
+    size_t flush_waiters, apply_waiters; /* callers that wait */
+    bool is_applying;                    /* operations are between the lists and the database */
+    bool is_closing;
+    _Atomic bool is_failing; /* read without the lock */
 };
 
 static int64_t now_ns(void)
@@ -95,7 +95,7 @@ static void append(struct list *l, struct operation *op)
     l->last = op;
 }
 
-static void take_out(struct list *l, struct operation *op)
+static void remove_from_list(struct list *l, struct operation *op)
 {
     *(op->prev ? &op->prev->next : &l->first) = op->next;
     *(op->next ? &op->next->prev : &l->last) = op->prev;
@@ -113,7 +113,7 @@ static struct list take_all(struct list *l)
 static void free_operation(struct kap_write_behind *b, struct operation *op)
 {
     b->bytes -= op->bytes;
-    kap_free_list_give(&b->spares, op, op->bytes);
+    kap_free_list_give(&b->free_list, op, op->bytes);
 }
 
 static struct kap_str copy_bytes(char **at, struct kap_str s)
@@ -136,7 +136,7 @@ static struct operation *copy_operation(struct kap_write_behind *b, const struct
     }
     const size_t bytes = sizeof(struct operation) + from->n * sizeof *from->steps +
                          nvalues * sizeof(struct kap_db_value) + nbytes;
-    struct operation *op = kap_free_list_take(&b->spares, bytes);
+    struct operation *op = kap_free_list_take(&b->free_list, bytes);
     *op = (struct operation){ .bytes = bytes,
                               .done = from->done,
                               .ctx = from->ctx,
@@ -164,9 +164,9 @@ static void forget_name(struct kap_write_behind *b, const struct operation *op)
 }
 
 /* Something waits for the log; before: whether something did. */
-static void wake_for(struct kap_write_behind *b, bool before)
+static void wake_log_thread(struct kap_write_behind *b, bool had_work)
 {
-    if (before)
+    if (had_work)
         return; /* the thread knows */
     b->first_at_ns = now_ns();
     pthread_cond_signal(&b->work);
@@ -174,53 +174,53 @@ static void wake_for(struct kap_write_behind *b, bool before)
 
 static bool has_work(const struct kap_write_behind *b)
 {
-    return b->queue.first || b->nundone;
+    return b->queue.first || b->ncancelled;
 }
 
 /* The log gets this with the next group. */
-static void undo_logged(struct kap_write_behind *b, struct operation *op)
+static void cancel_logged(struct kap_write_behind *b, struct operation *op)
 {
-    wake_for(b, has_work(b));
-    KAP_GROW(b->undone, b->undone_cap, b->nundone + 1);
-    b->undone[b->nundone++] = op->number;
+    wake_log_thread(b, has_work(b));
+    KAP_GROW(b->cancelled, b->cancelled_cap, b->ncancelled + 1);
+    b->cancelled[b->ncancelled++] = op->number;
     free_operation(b, op);
 }
 
 /* Its name leads elsewhere already. */
-static void undo(struct kap_write_behind *b, struct operation *op)
+static void cancel_operation(struct kap_write_behind *b, struct operation *op)
 {
-    switch (op->place) {
+    switch (op->stage) {
     case QUEUED: /* it stays, to be answered in its turn */
-        b->waiting -= op->n > 0;
+        b->nqueued -= op->n > 0;
         op->n = 0;
         return;
-    case IN_WORK: op->undone = true; return;
+    case LOGGING: op->is_cancelled = true; return;
     case RECENT:
     case OLDER:
-        take_out(op->place == RECENT ? &b->recent : &b->older, op);
-        undo_logged(b, op);
+        remove_from_list(op->stage == RECENT ? &b->recent : &b->older, op);
+        cancel_logged(b, op);
         return;
     }
 }
 
 /* ---- the disk ---- */
 
-static char *log_of(const struct kap_write_behind *b)
+static char *make_redo_path(const struct kap_write_behind *b)
 {
     return kap_asprintf("%s-redo", b->path);
 }
 
-static bool no_row(void *ctx, struct sqlite3_stmt *row)
+static bool ignore_row(void *ctx, struct sqlite3_stmt *row)
 {
     return true;
 }
 
-static enum kap_status at_once(struct kap_db *db, const char *sql, struct kap_error *err)
+static enum kap_status exec_directly(struct kap_db *db, const char *sql, struct kap_error *err)
 {
-    return kap_db_read(db, sql, NULL, 0, no_row, NULL, err);
+    return kap_db_read(db, sql, NULL, 0, ignore_row, NULL, err);
 }
 
-static bool has_room(const struct kap_write_behind *b, size_t bytes)
+static bool has_disk_space(const struct kap_write_behind *b, size_t bytes)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s-room", b->path);
     const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -232,51 +232,52 @@ static bool has_room(const struct kap_write_behind *b, size_t bytes)
 }
 
 /* The database gets what the log holds: once in its write-ahead log, and once in itself. */
-static size_t room_to_open(const struct kap_write_behind *b)
+static size_t space_needed_to_open(const struct kap_write_behind *b)
 {
-    KAP_AUTO_FREE char *log = log_of(b);
-    return ROOM_BYTES + 2 * kap_redo_left(log);
+    KAP_AUTO_FREE char *log = make_redo_path(b);
+    return MIN_FREE_BYTES + 2 * kap_redo_leftover_bytes(log);
 }
 
-struct catching_up {
+struct replay_context {
     const char *path;
     const struct kap_db_schema *schema;
     struct kap_db *db; /* NULL: there was nothing to do yet */
 };
 
-static enum kap_status do_again(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
-                                struct kap_error *err)
+static enum kap_status replay_statement(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
+                                        struct kap_error *err)
 {
-    struct catching_up *c = ctx;
+    struct replay_context *c = ctx;
     if (!c->db) {
         KAP_TRY(kap_db_open(c->path, c->schema, &c->db, err));
-        KAP_TRY(at_once(c->db, "BEGIN IMMEDIATE", err));
+        KAP_TRY(exec_directly(c->db, "BEGIN IMMEDIATE", err));
     }
     KAP_AUTO_FREE char *text = kap_strndup(sql.p, sql.n);
-    return kap_db_read(c->db, text, values, n, no_row, NULL, err);
+    return kap_db_read(c->db, text, values, n, ignore_row, NULL, err);
 }
 
 /* What the last life left in the log, in the schema that it knew. The checkpoint makes it durable in the database. */
-static enum kap_status catch_up(const struct kap_write_behind *b, const char *log, struct kap_error *err)
+static enum kap_status replay_redo_log(const struct kap_write_behind *b, const char *log, struct kap_error *err)
 {
-    struct kap_db_schema as_it_was = *b->schema;
-    as_it_was.nstatements = 0;
-    as_it_was.keeps_version = true;
-    struct catching_up c = { .path = b->path, .schema = &as_it_was };
-    enum kap_status status = kap_redo_replay(log, b->schema->statements, b->schema->nstatements, do_again, &c, err);
+    struct kap_db_schema unmigrated = *b->schema;
+    unmigrated.nstatements = 0;
+    unmigrated.keeps_version = true;
+    struct replay_context c = { .path = b->path, .schema = &unmigrated };
+    enum kap_status status = kap_redo_replay(log, b->schema->statements, b->schema->nstatements, replay_statement, &c,
+                                             err);
     if (status == KAP_OK && c.db)
-        status = at_once(c.db, "COMMIT", err);
+        status = exec_directly(c.db, "COMMIT", err);
     if (status == KAP_OK && c.db)
-        status = at_once(c.db, "PRAGMA wal_checkpoint(FULL)", err);
+        status = exec_directly(c.db, "PRAGMA wal_checkpoint(FULL)", err);
     kap_db_close(c.db);
     return status;
 }
 
 static enum kap_status open_on_disk(struct kap_write_behind *b, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *log = log_of(b);
+    KAP_AUTO_FREE char *log = make_redo_path(b);
     struct kap_db *db = NULL;
-    KAP_TRY(catch_up(b, log, err));
+    KAP_TRY(replay_redo_log(b, log, err));
     KAP_TRY(kap_db_open(b->path, b->schema, &db, err));
     kap_db_sync_when_asked(db);
     const enum kap_status st = kap_redo_open(log, b->schema->statements, b->schema->nstatements, &b->redo, err);
@@ -289,66 +290,66 @@ static enum kap_status open_on_disk(struct kap_write_behind *b, struct kap_error
 
 /* ---- the thread: the log ---- */
 
-static void report(const struct operation *op, enum kap_status status, const struct kap_error *err)
+static void call_callback(const struct operation *op, enum kap_status status, const struct kap_error *err)
 {
     if (op->done)
         op->done(op->ctx, op->token, status, status == KAP_OK ? NULL : err);
 }
 
 /* Where an operation goes from the log's thread. With the lock held. */
-static void place_logged(struct kap_write_behind *b, struct operation *op, bool is_logged, struct list *again)
+static void route_after_logging(struct kap_write_behind *b, struct operation *op, bool is_logged, struct list *retry)
 {
     if (op->n == 0) {
         free_operation(b, op);
-    } else if (op->undone && is_logged) {
-        undo_logged(b, op);
-    } else if (op->undone) {
+    } else if (op->is_cancelled && is_logged) {
+        cancel_logged(b, op);
+    } else if (op->is_cancelled) {
         free_operation(b, op);
-    } else if (is_logged || b->closing) { /* at the end the database may still take it */
+    } else if (is_logged || b->is_closing) { /* at the end the database may still take it */
         if (!b->recent.first)
             b->recent_at_ns = now_ns();
-        op->place = RECENT;
+        op->stage = RECENT;
         append(&b->recent, op);
     } else if (op->done) {
         forget_name(b, op);
         free_operation(b, op);
     } else {
-        op->place = QUEUED;
-        append(again, op);
-        b->waiting++;
+        op->stage = QUEUED;
+        append(retry, op);
+        b->nqueued++;
     }
 }
 
 /* They come before all that was queued since. */
-static void put_back(struct kap_write_behind *b, struct list again)
+static void requeue(struct kap_write_behind *b, struct list retry)
 {
-    if (!again.first)
+    if (!retry.first)
         return;
-    again.last->next = b->queue.first;
+    retry.last->next = b->queue.first;
     if (b->queue.first)
-        b->queue.first->prev = again.last;
+        b->queue.first->prev = retry.last;
     else
-        b->queue.last = again.last;
-    b->queue.first = again.first;
+        b->queue.last = retry.last;
+    b->queue.first = retry.first;
 }
 
 /* All that is in work, and numbers of logged operations that were undone. */
-static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *undone, size_t nundone,
+static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *cancelled, size_t ncancelled,
                                    struct kap_error *err)
 {
-    if (!b->redo && !has_room(b, room_to_open(b)))
+    if (!b->redo && !has_disk_space(b, space_needed_to_open(b)))
         return kap_fail(err, KAP_EIO, "%s: the disk is full", b->path);
     if (!b->redo)
         KAP_TRY(open_on_disk(b, err));
-    if (b->failing) { /* then much may have gathered, which is not put together before there is room for it */
+    if (b->is_failing) { /* then much may have gathered, which is not put together before there is room for it */
         size_t bytes = 0;
-        for (const struct operation *op = b->in_work.first; op; op = op->next)
+        for (const struct operation *op = b->logging.first; op; op = op->next)
             bytes += op->n ? op->bytes : 0;
-        KAP_TRY(kap_redo_find_room(b->redo, bytes, err));
+        KAP_TRY(kap_redo_check_space(b->redo, bytes, err));
     }
-    for (size_t i = 0; i < nundone; i++)
-        kap_redo_take_back(b->redo, undone[i]);
-    for (const struct operation *op = b->in_work.first; op; op = op->next)
+    for (size_t i = 0; i < ncancelled; i++)
+        kap_redo_cancel(b->redo, cancelled[i]);
+    for (const struct operation *op = b->logging.first; op; op = op->next)
         if (op->n)
             kap_redo_add(b->redo, op->number, op->steps, op->n);
     return kap_redo_write(b->redo, err);
@@ -357,36 +358,36 @@ static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *u
 /* Writes what waits with one write; false: nothing can be written. With the lock held, which is given back meanwhile. */
 static bool log_group(struct kap_write_behind *b)
 {
-    b->in_work = take_all(&b->queue);
-    b->waiting = 0;
-    for (struct operation *op = b->in_work.first; op; op = op->next)
-        op->place = IN_WORK;
-    uint64_t *undone = b->undone;
-    const size_t nundone = b->nundone;
-    b->undone = NULL;
-    b->nundone = b->undone_cap = 0;
+    b->logging = take_all(&b->queue);
+    b->nqueued = 0;
+    for (struct operation *op = b->logging.first; op; op = op->next)
+        op->stage = LOGGING;
+    uint64_t *cancelled = b->cancelled;
+    const size_t ncancelled = b->ncancelled;
+    b->cancelled = NULL;
+    b->ncancelled = b->cancelled_cap = 0;
     kap_unlock(&b->lock);
 
     struct kap_error err = { 0 };
-    const enum kap_status status = write_group(b, undone, nundone, &err);
-    for (const struct operation *op = b->in_work.first; op; op = op->next)
-        report(op, op->n ? status : KAP_OK, &err);
+    const enum kap_status status = write_group(b, cancelled, ncancelled, &err);
+    for (const struct operation *op = b->logging.first; op; op = op->next)
+        call_callback(op, op->n ? status : KAP_OK, &err);
 
     kap_lock(&b->lock);
-    b->failing = status != KAP_OK;
-    for (size_t i = 0; i < nundone && b->failing && !b->closing; i++) {
-        KAP_GROW(b->undone, b->undone_cap, b->nundone + 1);
-        b->undone[b->nundone++] = undone[i];
+    b->is_failing = status != KAP_OK;
+    for (size_t i = 0; i < ncancelled && b->is_failing && !b->is_closing; i++) {
+        KAP_GROW(b->cancelled, b->cancelled_cap, b->ncancelled + 1);
+        b->cancelled[b->ncancelled++] = cancelled[i];
     }
-    kap_free(undone);
-    struct list group = take_all(&b->in_work), again = { 0 };
+    kap_free(cancelled);
+    struct list group = take_all(&b->logging), retry = { 0 };
     for (struct operation *op = group.first, *next; op; op = next) {
         next = op->next;
-        place_logged(b, op, status == KAP_OK, &again);
+        route_after_logging(b, op, status == KAP_OK, &retry);
     }
-    put_back(b, again);
+    requeue(b, retry);
     b->first_at_ns = now_ns();
-    pthread_cond_broadcast(&b->room);
+    pthread_cond_broadcast(&b->space);
     pthread_cond_broadcast(&b->idle);
     return status == KAP_OK;
 }
@@ -394,87 +395,87 @@ static bool log_group(struct kap_write_behind *b)
 /* ---- the thread: the database ---- */
 
 /* Begins the other file, whose operations the database has by now. False: it has not. */
-static bool turn(struct kap_write_behind *b)
+static bool switch_log_file(struct kap_write_behind *b)
 {
     kap_unlock(&b->lock);
-    const bool may = kap_db_settled(b->db);
-    if (may)
-        kap_redo_turn(b->redo);
+    const bool is_synced = kap_db_is_synced(b->db);
+    if (is_synced)
+        kap_redo_switch_file(b->redo);
     kap_lock(&b->lock);
     pthread_cond_broadcast(&b->idle);
-    if (!may)
+    if (!is_synced)
         return false;
     b->older = take_all(&b->recent);
     for (struct operation *op = b->older.first; op; op = op->next)
-        op->place = OLDER;
+        op->stage = OLDER;
     return true;
 }
 
 /* With the lock held, which is given back meanwhile. */
-static void hand_on(struct kap_write_behind *b, struct list *from, int most)
+static void apply_operations(struct kap_write_behind *b, struct list *from, int most)
 {
     struct list some = { 0 };
     for (int i = 0; i < most && from->first; i++) {
         struct operation *op = from->first;
-        take_out(from, op);
+        remove_from_list(from, op);
         forget_name(b, op);
         append(&some, op);
     }
-    b->handing_on = true;
+    b->is_applying = true;
     kap_unlock(&b->lock);
     for (const struct operation *op = some.first; op; op = op->next)
         kap_db_run(b->db, &(struct kap_db_operation){ .steps = op->steps, .n = op->n });
     kap_lock(&b->lock);
-    b->handing_on = false;
+    b->is_applying = false;
     for (struct operation *op = some.first, *next; op; op = next) {
         next = op->next;
         free_operation(b, op);
     }
-    pthread_cond_broadcast(&b->room); /* what was logged takes its part of it */
+    pthread_cond_broadcast(&b->space); /* what was logged takes its part of it */
 }
 
 /* Hands older operations to the database; false: it has enough to do. */
-static bool feed(struct kap_write_behind *b)
+static bool apply_older(struct kap_write_behind *b)
 {
-    const bool may = kap_db_stats(b->db).queued < FEED;
-    if (may)
-        hand_on(b, &b->older, FEED);
+    const bool has_capacity = kap_db_stats(b->db).queued < APPLY_OPERATIONS;
+    if (has_capacity)
+        apply_operations(b, &b->older, APPLY_OPERATIONS);
     pthread_cond_broadcast(&b->idle); /* it may be failing */
-    return may;
+    return has_capacity;
 }
 
 /* When the thread has to do something again; the lock is held. */
-struct times {
-    int64_t sync, retry, poll, feed;
+struct schedule {
+    int64_t sync, retry, poll, apply;
 };
 
-static int64_t group_at(const struct kap_write_behind *b, const struct times *t)
+static int64_t next_group_time(const struct kap_write_behind *b, const struct schedule *t)
 {
-    if (b->failing && !b->closing)
+    if (b->is_failing && !b->is_closing)
         return t->retry;
     if (!has_work(b))
         return INT64_MAX;
-    const bool at_once = b->flushing || b->settling || b->closing || b->waiting >= FULL_OPERATIONS;
+    const bool at_once = b->flush_waiters || b->apply_waiters || b->is_closing || b->nqueued >= FULL_GROUP_OPERATIONS;
     return at_once ? 0 : b->first_at_ns + b->times.linger_ns;
 }
 
-static int64_t database_at(const struct kap_write_behind *b, const struct times *t)
+static int64_t next_database_time(const struct kap_write_behind *b, const struct schedule *t)
 {
     if (!b->redo)
         return INT64_MAX;
-    const bool at_once = b->settling || b->bytes > QUEUE_BYTES / 2;
-    const int64_t over_at = b->bytes > BURST_BYTES ? b->busy_at_ns + b->times.apply_ns / CALM : INT64_MAX;
+    const bool at_once = b->apply_waiters || b->bytes > QUEUE_BYTES / 2;
+    const int64_t burst_end_ns = b->bytes > BURST_BYTES ? b->busy_at_ns + b->times.apply_ns / CALM_DIVISOR : INT64_MAX;
     if (b->older.first)
-        return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->feed, over_at));
+        return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->apply, burst_end_ns));
     if (kap_redo_bytes(b->redo) > LOG_BYTES || (b->recent.first && at_once))
         return t->poll;
-    return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + b->times.apply_ns, over_at)) : INT64_MAX;
+    return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + b->times.apply_ns, burst_end_ns)) : INT64_MAX;
 }
 
 /* What a burst has left. */
 static void free_unused(struct kap_write_behind *b)
 {
-    kap_free_list_free(&b->spares);
+    kap_free_list_free(&b->free_list);
     if (kap_map_len(b->names) > 0)
         return;
     kap_map_free(b->names);
@@ -493,35 +494,35 @@ static void wait_until(struct kap_write_behind *b, int64_t at_ns)
     kap_cond_wait_until(&b->work, &b->lock, &t);
 }
 
-static void *writer(void *arg)
+static void *run_log_thread(void *arg)
 {
     struct kap_write_behind *b = arg;
-    struct times t = { .sync = INT64_MAX };
+    struct schedule t = { .sync = INT64_MAX };
     kap_lock(&b->lock);
-    while (!b->closing || has_work(b)) {
+    while (!b->is_closing || has_work(b)) {
         const int64_t now = now_ns();
-        if (group_at(b, &t) <= now) {
+        if (next_group_time(b, &t) <= now) {
             if (log_group(b) && t.sync == INT64_MAX)
-                t.sync = now_ns() + SYNC_BEHIND_MS * KAP_MS;
+                t.sync = now_ns() + SYNC_DELAY_MS * KAP_MS;
             t.retry = now_ns() + RETRY_MS * KAP_MS;
         } else if (t.sync <= now) {
             kap_unlock(&b->lock);
             const bool is_synced = kap_redo_sync(b->redo);
             kap_lock(&b->lock);
             t.sync = is_synced ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
-        } else if (database_at(b, &t) <= now) {
-            const bool feeds = b->older.first, went = feeds ? feed(b) : turn(b);
-            t.poll = went ? 0 : now_ns() + POLL_MS * KAP_MS;
+        } else if (next_database_time(b, &t) <= now) {
+            const bool has_older = b->older.first, has_progressed = has_older ? apply_older(b) : switch_log_file(b);
+            t.poll = has_progressed ? 0 : now_ns() + POLL_MS * KAP_MS;
             /* Operations that are undone soon need not be written to the database. */
-            t.feed = feeds ? t.feed : now_ns() + b->times.apply_ns;
+            t.apply = has_older ? t.apply : now_ns() + b->times.apply_ns;
         } else {
-            wait_until(b, KAP_MIN(KAP_MIN(group_at(b, &t), t.sync), database_at(b, &t)));
+            wait_until(b, KAP_MIN(KAP_MIN(next_group_time(b, &t), t.sync), next_database_time(b, &t)));
         }
     }
     while (b->older.first)
-        hand_on(b, &b->older, FEED);
+        apply_operations(b, &b->older, APPLY_OPERATIONS);
     while (b->recent.first)
-        hand_on(b, &b->recent, FEED);
+        apply_operations(b, &b->recent, APPLY_OPERATIONS);
     kap_unlock(&b->lock);
     return NULL;
 }
@@ -531,22 +532,22 @@ static void *writer(void *arg)
 /* The log stays as it is until the database has what it holds. */
 static enum kap_status open_in_memory(struct kap_write_behind *b, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *log = log_of(b);
+    KAP_AUTO_FREE char *log = make_redo_path(b);
     KAP_TRY(kap_db_open_copy(b->path, b->schema, &b->copy, err));
     b->db = b->copy;
-    b->failing = true;
-    return kap_redo_replay(log, b->schema->statements, b->schema->nstatements, do_again,
-                           &(struct catching_up){ .db = b->copy }, err);
+    b->is_failing = true;
+    return kap_redo_replay(log, b->schema->statements, b->schema->nstatements, replay_statement,
+                           &(struct replay_context){ .db = b->copy }, err);
 }
 
 static enum kap_status open_parts(struct kap_write_behind *b, struct kap_error *err)
 {
     const enum kap_status st = open_on_disk(b, err);
-    if (st != KAP_OK && (has_room(b, room_to_open(b)) || open_in_memory(b, NULL) != KAP_OK))
+    if (st != KAP_OK && (has_disk_space(b, space_needed_to_open(b)) || open_in_memory(b, NULL) != KAP_OK))
         return st;
-    if (kap_thread_start(&b->thread, "store log", writer, b) != 0)
+    if (kap_thread_start(&b->thread, "store log", run_log_thread, b) != 0)
         return kap_fail(err, KAP_EIO, "%s: cannot start the thread of its log", b->path);
-    b->started = true;
+    b->has_thread = true;
     return KAP_OK;
 }
 
@@ -565,7 +566,7 @@ enum kap_status kap_write_behind_open(const char *path, const struct kap_db_sche
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&b->work, &attr);
     pthread_condattr_destroy(&attr);
-    pthread_cond_init(&b->room, NULL);
+    pthread_cond_init(&b->space, NULL);
     pthread_cond_init(&b->idle, NULL);
     const enum kap_status status = open_parts(b, err);
     if (status != KAP_OK) {
@@ -581,23 +582,23 @@ void kap_write_behind_close(struct kap_write_behind *b)
     if (!b)
         return;
     kap_lock(&b->lock);
-    b->closing = true;
+    b->is_closing = true;
     pthread_cond_signal(&b->work);
     kap_unlock(&b->lock);
-    if (b->started)
+    if (b->has_thread)
         kap_thread_join(b->thread);
     struct kap_error err;
-    const bool is_done = b->started && kap_db_flush(b->db, &err) == KAP_OK;
+    const bool is_done = b->has_thread && kap_db_flush(b->db, &err) == KAP_OK;
     if (b->copy != b->db)
         kap_db_close(b->copy);
     kap_db_close(b->db);
     kap_redo_close(b->redo, is_done);
     kap_free(b->path);
-    kap_free_list_free(&b->spares);
+    kap_free_list_free(&b->free_list);
     kap_map_free(b->names);
-    kap_free(b->undone);
+    kap_free(b->cancelled);
     pthread_cond_destroy(&b->work);
-    pthread_cond_destroy(&b->room);
+    pthread_cond_destroy(&b->space);
     pthread_cond_destroy(&b->idle);
     kap_mutex_destroy(&b->lock);
     kap_free(b);
@@ -608,8 +609,8 @@ void kap_write_behind_close(struct kap_write_behind *b)
 bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
     kap_lock(&b->lock);
-    while (b->bytes > QUEUE_BYTES && !b->failing && !kap_on_loop())
-        kap_cond_wait(&b->room, &b->lock);
+    while (b->bytes > QUEUE_BYTES && !b->is_failing && !kap_on_loop())
+        kap_cond_wait(&b->space, &b->lock);
     struct operation *op = copy_operation(b, from);
     b->bytes += op->bytes;
     b->arrived_bytes += op->bytes;
@@ -617,24 +618,24 @@ bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operat
         b->busy_at_ns = now_ns();
         b->arrived_bytes = 0;
     }
-    wake_for(b, has_work(b));
+    wake_log_thread(b, has_work(b));
     append(&b->queue, op);
-    struct operation *before = op->name.n ? kap_map_put(b->names, op->name, op) : NULL;
-    if (before)
-        undo(b, before);
-    b->waiting += op->n > 0;
-    if (b->waiting == FULL_OPERATIONS)
+    struct operation *replaced = op->name.n ? kap_map_put(b->names, op->name, op) : NULL;
+    if (replaced)
+        cancel_operation(b, replaced);
+    b->nqueued += op->n > 0;
+    if (b->nqueued == FULL_GROUP_OPERATIONS)
         pthread_cond_signal(&b->work);
     kap_unlock(&b->lock);
-    return before != NULL;
+    return replaced != NULL;
 }
 
-bool kap_write_behind_take_back(struct kap_write_behind *b, struct kap_str name)
+bool kap_write_behind_cancel(struct kap_write_behind *b, struct kap_str name)
 {
     kap_lock(&b->lock);
     struct operation *op = kap_map_del(b->names, name);
     if (op)
-        undo(b, op);
+        cancel_operation(b, op);
     kap_unlock(&b->lock);
     return op != NULL;
 }
@@ -644,40 +645,41 @@ struct kap_db *kap_write_behind_db(struct kap_write_behind *b)
     return b->db;
 }
 
-bool kap_write_behind_failing(const struct kap_write_behind *b)
+bool kap_write_behind_is_failing(const struct kap_write_behind *b)
 {
-    return b->failing || kap_db_failing(b->db);
+    return b->is_failing || kap_db_is_failing(b->db);
 }
 
-bool kap_lagging_task_has_queued(struct kap_write_behind *b)
+bool kap_write_behind_has_queued(struct kap_write_behind *b)
 {
     kap_lock(&b->lock);
-    const bool has = has_work(b) || b->in_work.first;
+    const bool has = has_work(b) || b->logging.first;
     kap_unlock(&b->lock);
     return has;
 }
 
-double kap_write_behind_fill(const struct kap_write_behind *b)
+double kap_write_behind_queue_usage(const struct kap_write_behind *b)
 {
     return (double)b->bytes / QUEUE_BYTES;
 }
 
 /* With the lock held. */
-static bool is_idle(const struct kap_write_behind *b, bool settle)
+static bool is_idle(const struct kap_write_behind *b, bool until_applied)
 {
-    return !has_work(b) && !b->in_work.first && !(settle && (b->recent.first || b->older.first || b->handing_on));
+    return !has_work(b) && !b->logging.first &&
+           !(until_applied && (b->recent.first || b->older.first || b->is_applying));
 }
 
-static enum kap_status wait_idle(struct kap_write_behind *b, bool settle, struct kap_error *err)
+static enum kap_status wait_idle(struct kap_write_behind *b, bool until_applied, struct kap_error *err)
 {
     kap_lock(&b->lock);
-    size_t *callers = settle ? &b->settling : &b->flushing;
+    size_t *callers = until_applied ? &b->apply_waiters : &b->flush_waiters;
     ++*callers;
     pthread_cond_signal(&b->work);
-    while (!is_idle(b, settle) && !kap_write_behind_failing(b))
+    while (!is_idle(b, until_applied) && !kap_write_behind_is_failing(b))
         kap_cond_wait(&b->idle, &b->lock);
     --*callers;
-    const bool idle = is_idle(b, settle);
+    const bool idle = is_idle(b, until_applied);
     kap_unlock(&b->lock);
     return idle ? KAP_OK : kap_fail(err, KAP_EIO, "the outbox cannot be written");
 }
@@ -687,7 +689,7 @@ enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_er
     return wait_idle(b, false, err);
 }
 
-enum kap_status kap_write_behind_settle(struct kap_write_behind *b, struct kap_error *err)
+enum kap_status kap_write_behind_apply_all(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_TRY(wait_idle(b, true, err));
     return kap_db_flush(b->db, err);

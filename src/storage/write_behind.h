@@ -30,16 +30,16 @@ void kap_write_behind_close(struct kap_write_behind *b);
  * over its limit (256 MiB). */
 bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *op);
 /* Undoes the operation of that name: the database never sees it. False: it has it already, or there is none. */
-bool kap_write_behind_take_back(struct kap_write_behind *b, struct kap_str name);
+bool kap_write_behind_cancel(struct kap_write_behind *b, struct kap_str name);
 
 /* Waits until everything queued so far is durable. KAP_EIO: nothing can be written at present. */
 enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_error *err);
 /* The same, and the database has it: for reading there. */
-enum kap_status kap_write_behind_settle(struct kap_write_behind *b, struct kap_error *err);
+enum kap_status kap_write_behind_apply_all(struct kap_write_behind *b, struct kap_error *err);
 struct kap_db *kap_write_behind_db(struct kap_write_behind *b);
-bool kap_lagging_task_has_queued(struct kap_write_behind *b);    /* a kill would lose an operation */
-bool kap_write_behind_failing(const struct kap_write_behind *b); /* nothing can be written at present; cheap */
+bool kap_write_behind_has_queued(struct kap_write_behind *b);       /* a kill would lose an operation */
+bool kap_write_behind_is_failing(const struct kap_write_behind *b); /* nothing can be written at present; cheap */
 /* How much of its room is taken, from 0 on; at 1 kap_write_behind_run() waits. Cheap. */
-double kap_write_behind_fill(const struct kap_write_behind *b);
+double kap_write_behind_queue_usage(const struct kap_write_behind *b);
 
 #endif

@@ -7,60 +7,68 @@
 #include "base/thread.h"
 
 /* It continues here until other members run it. */
-static bool gives(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
+static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_definition *def,
+                                         const struct kap_running_task *r)
 {
-    return def->enabled && r->run_ns == def->run_ns && !r->seeking && t->opt.gives &&
-           (r->leaving || (kap_engine_executing(t->opt.engine, def->id) && t->opt.gives(t->opt.placed_ctx, def->id)));
+    return def->enabled && r->run_ns == def->run_ns && !r->is_awaiting_state && t->opt.begin_leaving &&
+           (r->is_leaving ||
+            (kap_engine_is_executing(t->opt.engine, def->id) && t->opt.begin_leaving(t->opt.cluster_ctx, def->id)));
 }
 
 /* The task may have run here while the members on which it is placed were down. This member then has its newest state. It seeks
  * until that is known, and begins the task if it is so. The others take the state from there. */
-static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
+static bool may_have_newest_state(struct kap_tasks *t, const struct kap_definition *def,
+                                  const struct kap_running_task *r)
 {
-    const bool has_offered = r->seeking && (r->run_ns == def->run_ns || def->reloading);
-    return def->enabled && t->opt.seeks && (t->restarts || has_offered) && kap_tasks_saved_position(t, def->id);
+    const bool is_already_waiting = r->is_awaiting_state && (r->run_ns == def->run_ns || def->reloading);
+    return def->enabled && t->opt.request_state && (t->is_initial_start || is_already_waiting) &&
+           kap_tasks_saved_position(t, def->id);
 }
 
 /* The replica is reloaded, and keeps its input meanwhile. A template may have thousands of tasks, which would wait long for each other.
  * Their replicas take the state from the member that was given the template, unless that one may not run them. */
-static bool reloads_here(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running_task *r)
+static bool should_reload_locally(struct kap_tasks *t, const struct kap_definition *def,
+                                  const struct kap_running_task *r)
 {
-    return def->reloading && def->type == KAP_TASK_STREAM && r->run_ns != def->run_ns && t->opt.in_step &&
-           kap_engine_executing(t->opt.engine, def->id) && t->opt.in_step(t->opt.placed_ctx) &&
-           (def->template_id.n == 0 || t->opt.are_divided(t->opt.placed_ctx));
+    return def->reloading && def->type == KAP_TASK_STREAM && r->run_ns != def->run_ns && t->opt.is_in_sync &&
+           kap_engine_is_executing(t->opt.engine, def->id) && t->opt.is_in_sync(t->opt.cluster_ctx) &&
+           (def->template_id.n == 0 || t->opt.are_tasks_divided(t->opt.cluster_ctx));
 }
 
 /* Brings what runs here in line with the definition. */
-static void align(struct kap_tasks *t, struct kap_definition *def)
+static void align_replica(struct kap_tasks *t, struct kap_definition *def)
 {
-    const struct kap_running_task r = kap_tasks_running(t, def->id);
-    const int64_t running = r.run_ns;
-    const bool wanted = (def->enabled && kap_tasks_is_placed(t, def->id)) || offers_state(t, def, &r);
-    if (running != 0 && !wanted && gives(t, def, &r)) {
+    const struct kap_running_task r = kap_tasks_get_running(t, def->id);
+    const int64_t running_run_ns = r.run_ns;
+    const bool should_run = (def->enabled && kap_tasks_is_placed(t, def->id)) || may_have_newest_state(t, def, &r);
+    if (running_run_ns != 0 && !should_run && should_run_until_transferred(t, def, &r)) {
         kap_tasks_set_replica_status(t, def->id, false, true);
         return;
     }
-    if (r.leaving && wanted)
+    if (r.is_leaving && should_run)
         kap_tasks_set_replica_status(t, def->id, false, false);
-    if (wanted && def->reloading && kap_tasks_change_sought(t, def))
+    if (should_run && def->reloading && kap_tasks_update_waiting(t, def))
         return;
-    if (def->enabled && reloads_here(t, def, &r)) { /* A task that is moving away may have its only state here. */
+    if (def->enabled &&
+        should_reload_locally(t, def, &r)) { /* A task that is moving away may have its only state here. */
         (void)kap_tasks_reload(t, def, def->template_id.n == 0, NULL);
         return;
     }
-    if (running != 0 && def->reloading && (!def->enabled || (wanted && running != def->run_ns)))
-        kap_tasks_pause(t, def->id);
-    else if (running != 0 && (!def->enabled || (wanted && running != def->run_ns)))
+    if (running_run_ns != 0 && def->reloading && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
+        kap_tasks_stop_saving(t, def->id);
+    else if (running_run_ns != 0 && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
         kap_tasks_park(t, def->id); /* It may have been enabled again before this member saw that it was disabled. */
-    else if (running != 0 && !wanted)
-        kap_tasks_halt(t, def->id, false);
+    else if (running_run_ns != 0 && !should_run)
+        kap_tasks_stop_discarding(t, def->id, false);
     else if (!def->enabled && !def->reloading)
-        kap_tasks_forget(t, def->id); /* A standby would continue from its copy when the task is enabled again. */
-    if (wanted && running != def->run_ns)
-        kap_tasks_seek(t, def);
+        kap_tasks_remove_checkpoint(
+            t, def->id); /* A standby would continue from its copy when the task is enabled again. */
+    if (should_run && running_run_ns != def->run_ns)
+        kap_tasks_start_or_await_state(t, def);
 }
 
-static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str json, void **ret, struct kap_error *err)
+static enum kap_status parse_definition(void *ctx, struct kap_str id, struct kap_str json, void **ret,
+                                        struct kap_error *err)
 {
     struct kap_definition *def;
     KAP_TRY(kap_definition_decode(id, json, &def, err));
@@ -75,9 +83,9 @@ static enum kap_status apply_task(void *ctx, struct kap_str id, void *parsed, st
     struct kap_definition *mine = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool merged = mine && kap_versions_merge(def, mine);
     kap_definition_unref(mine);
-    kap_tasks_put(t, KAP_DEFINITION_TASK, kap_definition_ref(def));
-    if (t->started)
-        align(t, def);
+    kap_tasks_table_put(t, KAP_DEFINITION_TASK, kap_definition_ref(def));
+    if (t->is_started)
+        align_replica(t, def);
     struct kap_error err;
     if (merged && kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "task_store", "cannot store the versions of a task", kap_kv_n("task", id),
@@ -88,29 +96,29 @@ static enum kap_status apply_task(void *ctx, struct kap_str id, void *parsed, st
 
 static void remove_task(void *ctx, struct kap_str id)
 {
-    kap_tasks_halt(ctx, id, true);
-    kap_tasks_drop(ctx, KAP_DEFINITION_TASK, id);
+    kap_tasks_stop_discarding(ctx, id, true);
+    kap_tasks_table_remove(ctx, KAP_DEFINITION_TASK, id);
 }
 
 static enum kap_status apply_template(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
 {
-    kap_tasks_put(ctx, KAP_DEFINITION_TEMPLATE, parsed);
+    kap_tasks_table_put(ctx, KAP_DEFINITION_TEMPLATE, parsed);
     return KAP_OK;
 }
 
 static void remove_template(void *ctx, struct kap_str id)
 {
-    kap_tasks_drop(ctx, KAP_DEFINITION_TEMPLATE, id);
+    kap_tasks_table_remove(ctx, KAP_DEFINITION_TEMPLATE, id);
 }
 
 void kap_tasks_apply_placement(struct kap_tasks *t)
 {
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
-        if (t->started) {
-            align(t, v[i]);
-            kap_tasks_follow_quarantine(t, v[i]);
+        if (t->is_started) {
+            align_replica(t, v[i]);
+            kap_tasks_apply_quarantine(t, v[i]);
         }
         kap_definition_unref(v[i]);
     }
@@ -126,21 +134,21 @@ static bool has_changes(struct kap_tasks *t)
 }
 
 /* A change leaves the queue under the change lock, so a request that finds the queue empty comes after it. */
-static void apply_next(struct kap_tasks *t)
+static void apply_next_change(struct kap_tasks *t)
 {
-    kap_lock(&t->change);
+    kap_lock(&t->change_lock);
     kap_lock(&t->queue_lock);
     struct kap_queued_change *c = t->queue;
     if (!(t->queue = c->next))
         t->queue_end = &t->queue;
     kap_unlock(&t->queue_lock);
-    if (c->reached)
-        sem_post(c->reached);
+    if (c->barrier)
+        sem_post(c->barrier);
     else if (c->id)
         kap_definitions_apply(t->opt.definitions, c->kind, kap_str(c->id));
     else
         kap_tasks_apply_placement(t);
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     kap_free(c->id);
     kap_free(c);
 }
@@ -149,27 +157,27 @@ int64_t kap_tasks_apply_changes(void *tasks)
 {
     struct kap_tasks *t = tasks;
     while (has_changes(t))
-        apply_next(t);
-    const int64_t left_ns = t->ending ? KAP_TIMER_IDLE : kap_tasks_next_restart(t);
+        apply_next_change(t);
+    const int64_t left_ns = t->is_shutting_down ? KAP_TIMER_IDLE : kap_tasks_time_until_restart(t);
     if (left_ns == 0) {
-        kap_lock(&t->change);
-        kap_tasks_restart_due(t);
-        kap_unlock(&t->change);
+        kap_lock(&t->change_lock);
+        kap_tasks_restart_next_due(t);
+        kap_unlock(&t->change_lock);
     }
     return left_ns;
 }
 
-static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *reached)
+static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *barrier)
 {
     struct kap_queued_change *c = KAP_NEW(struct kap_queued_change);
     c->kind = kind;
     c->id = id;
-    c->reached = reached;
+    c->barrier = barrier;
     kap_lock(&t->queue_lock);
     *t->queue_end = c;
     t->queue_end = &c->next;
     kap_unlock(&t->queue_lock);
-    kap_timer_within(&t->applier, 0);
+    kap_timer_within(&t->apply_timer, 0);
 }
 
 static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
@@ -181,15 +189,15 @@ static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str i
 enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err)
 {
     static const struct kap_definition_type task = { .service = "task_store",
-                                                     .unusable = "cannot use a definition",
-                                                     .parse = parse,
+                                                     .unusable_message = "cannot use a definition",
+                                                     .parse = parse_definition,
                                                      .apply = apply_task,
                                                      .remove = remove_task,
                                                      .changed = on_change,
                                                      .folders = kap_task_folders };
     static const struct kap_definition_type template = { .service = "task_store",
-                                                         .unusable = "cannot use a definition",
-                                                         .parse = parse,
+                                                         .unusable_message = "cannot use a definition",
+                                                         .parse = parse_definition,
                                                          .apply = apply_template,
                                                          .remove = remove_template,
                                                          .changed = on_change,
@@ -204,24 +212,24 @@ void kap_tasks_unregister(struct kap_tasks *t)
     kap_definitions_unregister(t->opt.definitions, KAP_DEFINITION_TEMPLATE);
 }
 
-void kap_tasks_replace(struct kap_tasks *t)
+void kap_tasks_update_placement(struct kap_tasks *t)
 {
     enqueue(t, KAP_DEFINITION_TASK, NULL, NULL);
 }
 
-void kap_tasks_catch_up(struct kap_tasks *t)
+void kap_tasks_await_changes(struct kap_tasks *t)
 {
-    sem_t reached;
-    sem_init(&reached, 0, 0);
-    enqueue(t, KAP_DEFINITION_TASK, NULL, &reached);
-    kap_sem_wait(&reached);
-    sem_destroy(&reached);
+    sem_t barrier;
+    sem_init(&barrier, 0, 0);
+    enqueue(t, KAP_DEFINITION_TASK, NULL, &barrier);
+    kap_sem_wait(&barrier);
+    sem_destroy(&barrier);
 }
 
 /* The latest change wins as a whole. One that is made to an outdated definition would undo that of another member. */
 void kap_tasks_lock_for_request(struct kap_tasks *t)
 {
     if (has_changes(t))
-        kap_tasks_catch_up(t);
-    kap_lock(&t->change);
+        kap_tasks_await_changes(t);
+    kap_lock(&t->change_lock);
 }

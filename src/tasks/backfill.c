@@ -2,13 +2,13 @@
  * checkpoint, or begins without state. Its windows then lack the points of the time in between. They are read from
  * the input log and InfluxDB first, while the input is held:
  *
- *  1. kap_backfill_begin() holds the input. The task seeks, as if another member had its state.
+ *  1. kap_backfill_new_if_needed() holds the input. The task seeks, as if another member had its state.
  *  2. A thread reads what the nodes need (inputs/backfill/backfill.h): the shortest past first, for all tasks together that read the same.
  *  3. The task begins with the new state, and with the held points that were not read.
  *
  * After a change of the script, the nodes that lost their state are filled in the same way, and the others keep theirs.
  *
- * A task waits for LIMIT_NS at most, then it begins as without this. Two threads: one begins the tasks when it is their time,
+ * A task waits for DEFAULT_LIMIT_NS at most, then it begins as without this. Two threads: one begins the tasks when it is their time,
  * the other one reads; it is there only meanwhile. */
 #include "tasks/internal.h"
 
@@ -28,56 +28,60 @@
 
 #include <stdatomic.h>
 
-#define LIMIT_NS (30 * KAP_S)
-#define AGAIN_NS KAP_S   /* between two attempts at an InfluxDB that does not answer, while it may be starting, too */
-#define AWAITED_NS KAP_S /* by who has changed the task; half of it for each other one that waits */
-#define RECENT_NS (200 * KAP_MS)      /* a checkpoint of this age is that of a reload */
-#define MARGIN_NS KAP_MINUTE          /* by which the data may be behind the clock */
-#define SHORT_NS (10 * KAP_MINUTE)    /* these are read together, whatever their order */
-enum { AT_A_TIME = 256, LONGER = 4 }; /* LONGER: tasks with a past up to so many times as long are read together */
-enum { RELOADS_MAX = 64 };            /* that wait at a time: each reads the keys of its held points */
+#define DEFAULT_LIMIT_NS (30 * KAP_S)
+#define RETRY_PAUSE_NS \
+    KAP_S /* between two attempts at an InfluxDB that does not answer, while it may be starting, too */
+#define REQUEST_WAIT_NS KAP_S               /* by who has changed the task; half of it for each other one that waits */
+#define RELOAD_AGE_NS (200 * KAP_MS)        /* a checkpoint of this age is that of a reload */
+#define MARGIN_NS KAP_MINUTE                /* by which the data may be behind the clock */
+#define SHORT_LOOKBACK_NS (10 * KAP_MINUTE) /* these are read together, whatever their order */
+enum {
+    MAX_GROUP_TASKS = 256,
+    LOOKBACK_RATIO = 4
+};                         /* LONGER: tasks with a past up to so many times as long are read together */
+enum { RELOADS_MAX = 64 }; /* that wait at a time: each reads the keys of its held points */
 
 struct kap_backfill {
     struct kap_backfill *next;
     struct kap_backfills *all;
     _Atomic unsigned refs; /* of the list, and of the start that uses the state */
     struct kap_definition *def;
-    struct kap_task_begin from;    /* how it begins without a past */
-    struct kap_input_buffer *hold; /* NULL: `from` has held input */
-    char *sources;                 /* what it reads */
+    struct kap_task_start_params from;     /* how it begins without a past */
+    struct kap_input_buffer *input_buffer; /* NULL: `from` has held input */
+    char *sources;                         /* what it reads */
     bool reads_influxdb, reads_log;
-    int64_t held_ns;             /* in the input log: the points that arrive later are held */
-    int64_t recovered_ns;        /* the position of the checkpoint of kap_backfill_recover(); 0: there is none */
+    int64_t buffered_after_ns;   /* in the input log: the points that arrive later are held */
+    int64_t recovered_ns;        /* the position of the checkpoint of kap_backfill_replay_first(); 0: there is none */
     struct kap_recovery *missed; /* of past.missed; NULL: there are none */
-    int64_t reach_ns;
-    int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
-    enum { WAITS, RECOVERS, IS_READ, IS_READY, HAS_BEGUN } step;
+    int64_t lookback_ns;
+    int64_t deadline_ns, not_before_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
+    enum { STEP_QUEUED, STEP_REPLAYING, STEP_READING, STEP_READY, STEP_STARTED } step;
     struct kap_buf checkpoint;
-    bool *kept; /* see kap_past_task.kept */
+    bool *kept_nodes; /* see kap_past_task.kept_nodes */
     struct kap_past_task past;
-    bool is_filled; /* `past` has its result */
+    bool is_backfilled; /* `past` has its result */
 };
 
 struct kap_backfills {
     struct kap_tasks *tasks;
-    int64_t limit_ns, patient_until_ns;
-    int64_t began_ns; /* by the wall clock */
-    pthread_t thread, reader;
+    int64_t limit_ns, retry_until_ns;
+    int64_t created_ns; /* by the wall clock */
+    pthread_t scheduler, reader;
     kap_mutex lock; /* of all that follows */
     pthread_cond_t changed;
     struct kap_backfill *first, **last;
-    bool ending;
+    bool is_stopping;
     /* the present read */
-    struct kap_backfill *group[AT_A_TIME];
-    size_t n;
-    bool has_ended;
+    struct kap_backfill *group[MAX_GROUP_TASKS];
+    size_t ngroup;
+    bool has_read_ended;
     _Atomic bool cancel;
     enum kap_status status;
     struct kap_error err;
     /* since all tasks had begun */
-    size_t filled, unfilled;
+    size_t nsucceeded, nfailed;
     int64_t since_ns;
-    char *why; /* the first one was not filled */
+    char *first_error; /* the first one was not filled */
 };
 
 static int64_t now_ns(void)
@@ -85,19 +89,19 @@ static int64_t now_ns(void)
     return kap_clock_mono(&kap_clock_system);
 }
 
-void kap_backfill_drop(struct kap_backfill *f)
+void kap_backfill_unref(struct kap_backfill *f)
 {
     if (!f || atomic_fetch_sub(&f->refs, 1) > 1)
         return;
     if (f->from.release)
         f->from.release(f->from.release_ctx);
-    kap_input_buffer_free(f->hold);
-    kap_point_set_unref(f->past.read);
+    kap_input_buffer_free(f->input_buffer);
+    kap_point_set_unref(f->past.used_points);
     kap_recovery_unref(f->missed);
     kap_batch_clear(NULL, &f->past.missed);
-    kap_free(f->kept);
+    kap_free(f->kept_nodes);
     kap_buf_done(&f->checkpoint);
-    kap_buf_done(&f->past.filled);
+    kap_buf_done(&f->past.new_state);
     kap_graph_unref(f->past.graph);
     kap_definition_unref(f->def);
     kap_free(f->sources);
@@ -106,7 +110,7 @@ void kap_backfill_drop(struct kap_backfill *f)
 
 /* --- tasks that wait --- */
 
-static char *name_sources(struct kap_graph *g)
+static char *describe_sources(struct kap_graph *g)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_past_sources s = { .cluster = KAP_STR("") };
@@ -119,20 +123,21 @@ static char *name_sources(struct kap_graph *g)
 }
 
 /* This process has just written the checkpoint, so it lacks nothing. */
-static bool is_reloaded(const struct kap_tasks *t, struct kap_str id)
+static bool was_just_reloaded(const struct kap_tasks *t, struct kap_str id)
 {
-    const int64_t at_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, id) : 0;
-    return at_ns > t->fills->began_ns && kap_clock_wall(t->opt.clock) - at_ns <= RECENT_NS;
+    const int64_t at_ns = t->opt.checkpoint_dir ? kap_checkpoint_time(t->opt.checkpoint_dir, id) : 0;
+    return at_ns > t->backfills->created_ns && kap_clock_wall(t->opt.clock) - at_ns <= RELOAD_AGE_NS;
 }
 
 /* What the nodes need that find no state in the checkpoint. */
-static int64_t reach_after_reload(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph)
+static int64_t get_lookback_after_reload(const struct kap_tasks *t, const struct kap_definition *def,
+                                         struct kap_graph *graph)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_error ignored; /* the start reports it */
     bool changed = false;
-    if (t->opt.checkpoints &&
-        kap_checkpoint_read(t->opt.checkpoints, def->id, kap_definition_fingerprint(def, graph), &state, &changed,
+    if (t->opt.checkpoint_dir &&
+        kap_checkpoint_read(t->opt.checkpoint_dir, def->id, kap_definition_fingerprint(def, graph), &state, &changed,
                             &ignored) == KAP_OK &&
         !changed)
         return 0;
@@ -140,49 +145,50 @@ static int64_t reach_after_reload(const struct kap_tasks *t, const struct kap_de
     return kap_graph_lookback_lost(graph, 1, kept).ns;
 }
 
-static bool has_room_for_reload(struct kap_backfills *all)
+static bool can_queue_reload(struct kap_backfills *all)
 {
     size_t n = 0;
     kap_lock(&all->lock);
     for (const struct kap_backfill *f = all->first; f; f = f->next)
-        n += f->past.hold && f->step != HAS_BEGUN;
+        n += f->past.reload_buffer && f->step != STEP_STARTED;
     kap_unlock(&all->lock);
     return n < RELOADS_MAX;
 }
 
-static bool needs_past(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
-                       const struct kap_task_begin *from, int64_t *reach_ns)
+static bool needs_backfill(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
+                           const struct kap_task_start_params *from, int64_t *lookback_ns)
 {
-    const struct kap_graph_lookback reach = kap_graph_lookback(graph, 1);
-    const bool is_held = kap_input_buffer_is_of_reload(from->held.hold);
-    if (reach.unlimited)
+    const struct kap_graph_lookback lookback = kap_graph_lookback(graph, 1);
+    const bool has_reload_buffer = kap_input_buffer_is_of_reload(from->buffered.buffer);
+    if (lookback.unlimited_node)
         kap_log(KAP_LOG_INFO, "task_store", "task is not filled: a node needs all points that ever came",
-                kap_kv_n("task", def->id), kap_kv_s("node", reach.unlimited->name));
-    if (reach.ns == 0 || reach.unlimited)
+                kap_kv_n("task", def->id), kap_kv_s("node", lookback.unlimited_node->name));
+    if (lookback.ns == 0 || lookback.unlimited_node)
         return false;
-    *reach_ns = is_held || is_reloaded(t, def->id) ? reach_after_reload(t, def, graph) : reach.ns;
-    if (*reach_ns == 0 || !is_held || has_room_for_reload(t->fills))
-        return *reach_ns > 0;
+    *lookback_ns = has_reload_buffer || was_just_reloaded(t, def->id) ? get_lookback_after_reload(t, def, graph)
+                                                                      : lookback.ns;
+    if (*lookback_ns == 0 || !has_reload_buffer || can_queue_reload(t->backfills))
+        return *lookback_ns > 0;
     kap_log(KAP_LOG_WARN, "task_store", "changed nodes are not filled: too many reloads wait for it",
             kap_kv_n("task", def->id), kap_kv_i("limit", RELOADS_MAX));
     return false;
 }
 
-bool kap_backfill_begin(struct kap_backfills *all, struct kap_definition *def, struct kap_graph *graph,
-                        const struct kap_task_begin *from, struct kap_backfill **ret)
+bool kap_backfill_new_if_needed(struct kap_backfills *all, struct kap_definition *def, struct kap_graph *graph,
+                                const struct kap_task_start_params *from, struct kap_backfill **ret)
 {
-    int64_t reach_ns;
-    if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last)
+    int64_t lookback_ns;
+    if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->skips_backfill)
         return false;
-    if (kap_tasks_continues_moved(all->tasks, def, from))
+    if (kap_tasks_can_replay_after_move(all->tasks, def, from))
         return false;
-    const struct kap_task_backfill *opt = &all->tasks->opt.fill;
-    const bool reads_influxdb = kap_influxdb_check(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
+    const struct kap_task_backfill *opt = &all->tasks->opt.backfill;
+    const bool reads_influxdb = kap_influxdb_check_configured(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
     /* After a restart the checkpoint and the recovery have all points of the log. */
-    const bool reads_log = opt->log && !from->is_restart && !from->held.recovery;
-    if ((!reads_influxdb && !reads_log) || !needs_past(all->tasks, def, graph, from, &reach_ns))
+    const bool reads_log = opt->log && !from->is_restart && !from->buffered.recovery;
+    if ((!reads_influxdb && !reads_log) || !needs_backfill(all->tasks, def, graph, from, &lookback_ns))
         return false;
-    char *sources = name_sources(graph);
+    char *sources = describe_sources(graph);
     if (!sources)
         return false;
     struct kap_backfill *f = *ret = KAP_NEW(struct kap_backfill);
@@ -193,54 +199,56 @@ bool kap_backfill_begin(struct kap_backfills *all, struct kap_definition *def, s
                                 .sources = sources,
                                 .reads_influxdb = reads_influxdb,
                                 .reads_log = reads_log,
-                                .reach_ns = reach_ns,
-                                .due_ns = now_ns() + all->limit_ns,
+                                .lookback_ns = lookback_ns,
+                                .deadline_ns = now_ns() + all->limit_ns,
                                 .past = { .id = def->id, .graph = kap_graph_ref(graph) } };
-    if (kap_input_buffer_is_of_reload(from->held.hold))
-        f->past.hold = from->held.hold;
-    f->held_ns = from->held_ns ? from->held_ns : kap_engine_position(all->tasks->opt.engine);
-    if (!from->held.hold) {
-        f->from.held.hold = f->hold = kap_engine_buffer_input(all->tasks->opt.engine, def->dbrps, def->ndbrps);
-        kap_task_select_held(f->hold, graph);
-        f->held_ns = kap_input_buffer_position(f->hold);
+    if (kap_input_buffer_is_of_reload(from->buffered.buffer))
+        f->past.reload_buffer = from->buffered.buffer;
+    f->buffered_after_ns = from->buffered_after_ns ? from->buffered_after_ns
+                                                   : kap_engine_position(all->tasks->opt.engine);
+    if (!from->buffered.buffer) {
+        f->from.buffered.buffer = f->input_buffer = kap_engine_buffer_input(all->tasks->opt.engine, def->dbrps,
+                                                                            def->ndbrps);
+        kap_task_restrict_input_buffer(f->input_buffer, graph);
+        f->buffered_after_ns = kap_input_buffer_position(f->input_buffer);
     }
-    f->past.measurements = f->from.held.hold;
+    f->past.measurements = f->from.buffered.buffer;
     return true;
 }
 
 /* A stop or another start of the task waits for this call, so the checkpoint needs no change lock. */
-static void keep_recovered(void *fill, const struct kap_buf *state, int64_t position_ns)
+static void on_replay_done(void *backfill, const struct kap_buf *state, int64_t position_ns)
 {
-    struct kap_backfill *f = fill;
+    struct kap_backfill *f = backfill;
     struct kap_backfills *all = f->all;
-    const bool is_kept = state &&
-                         kap_tasks_keep(all->tasks, f->def->id, kap_definition_fingerprint(f->def, f->past.graph),
-                                        kap_buf_str(state), position_ns);
+    const bool is_saved = state && kap_tasks_write_checkpoint(all->tasks, f->def->id,
+                                                              kap_definition_fingerprint(f->def, f->past.graph),
+                                                              kap_buf_str(state), position_ns);
     kap_lock(&all->lock);
-    if (is_kept) {
-        f->past.recovered = KAP_STEAL(f->from.held.recovery); /* `from` keeps it until its release */
+    if (is_saved) {
+        f->past.recovered = KAP_STEAL(f->from.buffered.recovery); /* `from` keeps it until its release */
         f->recovered_ns = position_ns;
     }
-    f->step = WAITS;
-    f->due_ns = now_ns() + all->limit_ns;
+    f->step = STEP_QUEUED;
+    f->deadline_ns = now_ns() + all->limit_ns;
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
-    kap_backfill_drop(f);
+    kap_backfill_unref(f);
 }
 
 /* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
  * new checkpoint. If that fails, the task gets them when it begins. So it does if a window has lost its state in a change, as the
  * new checkpoint would hide that. */
-void kap_backfill_recover(struct kap_backfill *f, const struct kap_task_options *opt)
+void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_options *opt)
 {
     const struct kap_tasks *t = f->all->tasks;
     struct kap_error ignored;
-    if (!t->opt.checkpoints || (opt->snapshot_changed && reach_after_reload(t, f->def, f->past.graph) > 0))
+    if (!t->opt.checkpoint_dir || (opt->snapshot_changed && get_lookback_after_reload(t, f->def, f->past.graph) > 0))
         return;
-    f->step = RECOVERS;
+    f->step = STEP_REPLAYING;
     atomic_fetch_add(&f->refs, 1);
-    if (kap_engine_recover(t->opt.engine, opt, &(struct kap_recovery_sink){ keep_recovered, f }, &ignored) != KAP_OK)
-        keep_recovered(f, NULL, 0);
+    if (kap_engine_recover(t->opt.engine, opt, &(struct kap_recovery_sink){ on_replay_done, f }, &ignored) != KAP_OK)
+        on_replay_done(f, NULL, 0);
 }
 
 void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
@@ -258,27 +266,27 @@ void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
 }
 
 /* Under the lock. */
-static const struct kap_backfill *find(const struct kap_backfills *all, struct kap_str id)
+static const struct kap_backfill *find_backfill(const struct kap_backfills *all, struct kap_str id)
 {
     const struct kap_backfill *f = all->first;
-    while (f && (f->step == HAS_BEGUN || !kap_str_eq(f->def->id, id)))
+    while (f && (f->step == STEP_STARTED || !kap_str_eq(f->def->id, id)))
         f = f->next;
     return f;
 }
 
-bool kap_backfills_has(struct kap_backfills *all, struct kap_str id)
+bool kap_backfills_has_task(struct kap_backfills *all, struct kap_str id)
 {
     if (!all)
         return false;
     kap_lock(&all->lock);
-    const bool has = find(all, id) != NULL;
+    const bool has = find_backfill(all, id) != NULL;
     kap_unlock(&all->lock);
     return has;
 }
 
-bool kap_tasks_backfill(const struct kap_tasks *t)
+bool kap_tasks_is_backfill_enabled(const struct kap_tasks *t)
 {
-    return t->fills != NULL;
+    return t->backfills != NULL;
 }
 
 void kap_backfills_await(struct kap_backfills *all, struct kap_str id)
@@ -286,68 +294,70 @@ void kap_backfills_await(struct kap_backfills *all, struct kap_str id)
     if (!all)
         return;
     kap_lock(&all->lock);
-    unsigned others = 0;
-    for (const struct kap_backfill *f = all->first; f && others < 30; f = f->next)
-        others += f->step != HAS_BEGUN;
-    const int64_t until_ns = now_ns() + (AWAITED_NS >> others);
-    for (int64_t left_ns; find(all, id) && (left_ns = until_ns - now_ns()) > 0;)
+    unsigned nwaiting = 0;
+    for (const struct kap_backfill *f = all->first; f && nwaiting < 30; f = f->next)
+        nwaiting += f->step != STEP_STARTED;
+    const int64_t until_ns = now_ns() + (REQUEST_WAIT_NS >> nwaiting);
+    for (int64_t left_ns; find_backfill(all, id) && (left_ns = until_ns - now_ns()) > 0;)
         (void)kap_cond_wait_for(&all->changed, &all->lock, left_ns);
     kap_unlock(&all->lock);
 }
 
 /* --- reading --- */
 
-static int64_t time_before(const struct kap_past_backfill *by, int64_t reach_ns)
+static int64_t get_read_start(const struct kap_past_backfill_options *options, int64_t lookback_ns)
 {
-    return by->now_ns - KAP_MIN(reach_ns, by->now_ns - MARGIN_NS) - MARGIN_NS;
+    return options->now_ns - KAP_MIN(lookback_ns, options->now_ns - MARGIN_NS) - MARGIN_NS;
 }
 
 /* As far back as the nodes need; for those that a checkpoint has, no more is read than it lacks. */
-static enum kap_status prepare(const struct kap_past_backfill *by, struct kap_backfill *f, struct kap_error *err)
+static enum kap_status prepare_task(const struct kap_past_backfill_options *options, struct kap_backfill *f,
+                                    struct kap_error *err)
 {
     struct kap_tasks *t = f->all->tasks;
-    int64_t reach_ns;
-    KAP_TRY(kap_past_lookback(by, f->past.graph, NULL, &reach_ns, err));
-    f->past.from_ns = time_before(by, reach_ns);
-    f->past.state_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, f->def->id) : 0;
+    int64_t lookback_ns;
+    KAP_TRY(kap_past_lookback(options, f->past.graph, NULL, &lookback_ns, err));
+    f->past.from_ns = get_read_start(options, lookback_ns);
+    f->past.state_ns = t->opt.checkpoint_dir ? kap_checkpoint_time(t->opt.checkpoint_dir, f->def->id) : 0;
     if (f->recovered_ns)
         f->past.state_ns = f->recovered_ns;
     kap_buf_reset(&f->checkpoint);
-    kap_tasks_recall(t, f->def->id, kap_definition_fingerprint(f->def, f->past.graph), &f->checkpoint,
-                     &f->past.state_changed);
+    kap_tasks_load_checkpoint(t, f->def->id, kap_definition_fingerprint(f->def, f->past.graph), &f->checkpoint,
+                              &f->past.state_changed);
     f->past.state = kap_buf_str(&f->checkpoint);
-    f->past.is_restart = f->from.is_restart && !f->from.held.recovery;
-    f->past.kept = NULL;
+    f->past.is_restart = f->from.is_restart && !f->from.buffered.recovery;
+    f->past.kept_nodes = NULL;
     if (!f->past.state_changed || f->past.state.n == 0)
         return KAP_OK;
-    kap_free(f->kept);
-    f->kept = kap_snapshot_kept_nodes(f->past.graph, f->past.state);
-    KAP_TRY(kap_past_lookback(by, f->past.graph, f->kept, &reach_ns, err));
-    f->past.kept = reach_ns ? f->kept : NULL;
-    f->past.lost_from_ns = time_before(by, reach_ns) - (reach_ns ? kap_past_lag(by, f->past.graph) : 0);
+    kap_free(f->kept_nodes);
+    f->kept_nodes = kap_snapshot_kept_nodes(f->past.graph, f->past.state);
+    KAP_TRY(kap_past_lookback(options, f->past.graph, f->kept_nodes, &lookback_ns, err));
+    f->past.kept_nodes = lookback_ns ? f->kept_nodes : NULL;
+    f->past.lost_from_ns = get_read_start(options, lookback_ns) -
+                           (lookback_ns ? kap_past_lag(options, f->past.graph) : 0);
     return KAP_OK;
 }
 
 static enum kap_status read_group(struct kap_backfills *all, struct kap_error *err)
 {
-    const struct kap_task_backfill *opt = &all->tasks->opt.fill;
+    const struct kap_task_backfill *opt = &all->tasks->opt.backfill;
     const struct kap_backfill *first = all->group[0];
-    struct kap_past_backfill by = { .log = first->reads_log ? kap_input_log_folder(opt->log) : NULL,
-                                    .influxdb = first->reads_influxdb ? opt->influxdb : NULL,
-                                    .services = opt->services,
-                                    .budget_bytes = opt->budget_bytes,
-                                    .now_ns = kap_clock_wall(all->tasks->opt.clock),
-                                    .cancel = &all->cancel };
-    struct kap_past_task *tasks[AT_A_TIME];
-    if (by.log)
+    struct kap_past_backfill_options options = { .log = first->reads_log ? kap_input_log_folder(opt->log) : NULL,
+                                                 .influxdb = first->reads_influxdb ? opt->influxdb : NULL,
+                                                 .services = opt->services,
+                                                 .budget_bytes = opt->budget_bytes,
+                                                 .now_ns = kap_clock_wall(all->tasks->opt.clock),
+                                                 .cancel = &all->cancel };
+    struct kap_past_task *tasks[MAX_GROUP_TASKS];
+    if (options.log)
         kap_input_log_flush(opt->log);
-    for (size_t i = 0; i < all->n; i++) /* Held points are left to the live task, so that their alerts are sent. */
-        by.log_until_ns = KAP_MAX(by.log_until_ns, all->group[i]->held_ns);
-    for (size_t i = 0; i < all->n; i++) {
-        KAP_TRY(prepare(&by, all->group[i], err));
+    for (size_t i = 0; i < all->ngroup; i++) /* Held points are left to the live task, so that their alerts are sent. */
+        options.log_until_ns = KAP_MAX(options.log_until_ns, all->group[i]->buffered_after_ns);
+    for (size_t i = 0; i < all->ngroup; i++) {
+        KAP_TRY(prepare_task(&options, all->group[i], err));
         tasks[i] = &all->group[i]->past;
     }
-    return kap_past_backfill(&by, tasks, all->n, err);
+    return kap_past_backfill(&options, tasks, all->ngroup, err);
 }
 
 /* A task that has got the points of the input log may have raised events. It would take those that its topics do not have yet as
@@ -356,10 +366,10 @@ static void await_events(const struct kap_backfills *all)
 {
     const struct kap_tasks *t = all->tasks;
     bool has_recovered = false;
-    for (size_t i = 0; i < all->n; i++)
+    for (size_t i = 0; i < all->ngroup; i++)
         has_recovered |= all->group[i]->recovered_ns != 0;
     if (has_recovered && t->opt.store_outputs)
-        t->opt.store_outputs(t->opt.placed_ctx);
+        t->opt.store_outputs(t->opt.cluster_ctx);
 }
 
 static void *reader_main(void *arg)
@@ -369,11 +379,11 @@ static void *reader_main(void *arg)
     const enum kap_status st = read_group(all, &err);
     await_events(all);
     kap_lock(&all->lock);
-    for (size_t i = 0; i < all->n && st == KAP_OK; i++)
-        all->group[i]->is_filled = all->group[i]->past.status == KAP_OK;
+    for (size_t i = 0; i < all->ngroup && st == KAP_OK; i++)
+        all->group[i]->is_backfilled = all->group[i]->past.status == KAP_OK;
     all->status = st;
     all->err = err;
-    all->has_ended = true;
+    all->has_read_ended = true;
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
     return NULL;
@@ -382,99 +392,99 @@ static void *reader_main(void *arg)
 /* --- the thread that begins tasks; under the lock, which is released while it calls --- */
 
 /* It was not stopped, changed or started anew meanwhile. */
-static bool is_wanted(const struct kap_backfill *f)
+static bool is_still_wanted(const struct kap_backfill *f)
 {
-    const struct kap_running_task r = kap_tasks_running(f->all->tasks, f->def->id);
-    return r.seeking && r.run_ns == f->def->run_ns;
+    const struct kap_running_task r = kap_tasks_get_running(f->all->tasks, f->def->id);
+    return r.is_awaiting_state && r.run_ns == f->def->run_ns;
 }
 
 static void note_failure(struct kap_backfills *all, const char *why)
 {
-    if (all->unfilled++ == 0)
-        all->why = kap_strdup(why);
+    if (all->nfailed++ == 0)
+        all->first_error = kap_strdup(why);
 }
 
 static void note_result(struct kap_backfills *all, const struct kap_backfill *f)
 {
-    if (!is_wanted(f))
+    if (!is_still_wanted(f))
         return;
-    if (f->is_filled) {
-        all->filled++;
+    if (f->is_backfilled) {
+        all->nsucceeded++;
         return;
     }
-    const bool is_known = f->step != IS_READ && f->past.err.msg[0];
-    note_failure(all, is_known ? f->past.err.msg : "InfluxDB has not answered in time");
+    const bool has_error = f->step != STEP_READING && f->past.err.msg[0];
+    note_failure(all, has_error ? f->past.err.msg : "InfluxDB has not answered in time");
 }
 
-static void release_fill(void *f)
+static void release_backfill(void *backfill)
 {
-    kap_backfill_drop(f);
+    kap_backfill_unref(backfill);
 }
 
 /* Without the lock, as is the next one. */
-static bool begin_from(struct kap_backfill *f, struct kap_task_begin from)
+static bool start_task_from(struct kap_backfill *f, struct kap_task_start_params from)
 {
-    from.release = release_fill;
+    from.release = release_backfill;
     from.release_ctx = f;
     atomic_fetch_add(&f->refs, 1);
-    return kap_tasks_begin(f->all->tasks, f->def->id, f->def->run_ns, &from);
+    return kap_tasks_start_waiting(f->all->tasks, f->def->id, f->def->run_ns, &from);
 }
 
-static bool begin_filled(struct kap_backfill *f)
+static bool start_backfilled(struct kap_backfill *f)
 {
-    struct kap_task_begin from = f->from;
-    from.has_state = from.is_last = true;
+    struct kap_task_start_params from = f->from;
+    from.has_state = from.skips_backfill = true;
     from.run_ns = f->def->run_ns;
-    from.state = kap_buf_str(&f->past.filled);
-    from.held.read = f->past.read;
-    from.filled_from_ns = f->past.from_ns;
+    from.state = kap_buf_str(&f->past.new_state);
+    from.buffered.backfilled = f->past.used_points;
+    from.backfilled_from_ns = f->past.from_ns;
     if (f->past.missed.n)
-        from.held.recovery = f->missed = kap_recovery_of_missed(f->all->tasks->opt.engine, f->past.missed.points,
-                                                                f->past.missed.n);
-    return begin_from(f, from);
+        from.buffered.recovery = f->missed = kap_recovery_of_missed(f->all->tasks->opt.engine, f->past.missed.points,
+                                                                    f->past.missed.n);
+    return start_task_from(f, from);
 }
 
 /* A task that was changed meanwhile is filled again, and keeps its held input. */
-static void begin(struct kap_backfills *all, struct kap_backfill *f)
+static void start_task(struct kap_backfills *all, struct kap_backfill *f)
 {
-    const bool is_filled = f->is_filled;
-    struct kap_task_begin unfilled = f->from;
+    const bool is_backfilled = f->is_backfilled;
+    struct kap_task_start_params without_backfill = f->from;
     note_result(all, f);
     kap_unlock(&all->lock);
-    if (!is_filled || !begin_filled(f)) {
-        unfilled.is_last = is_wanted(f);
-        (void)begin_from(f, unfilled);
+    if (!is_backfilled || !start_backfilled(f)) {
+        without_backfill.skips_backfill = is_still_wanted(f);
+        (void)start_task_from(f, without_backfill);
     }
     kap_lock(&all->lock);
-    if (f->step == IS_READ)
+    if (f->step == STEP_READING)
         atomic_store(&all->cancel, true);
-    f->step = HAS_BEGUN;
+    f->step = STEP_STARTED;
     pthread_cond_broadcast(&all->changed);
 }
 
 /* One whose time has come; NULL: there is none, and *ret_wait_ns is left until there is. */
-static struct kap_backfill *next_to_begin(const struct kap_backfills *all, int64_t *ret_wait_ns)
+static struct kap_backfill *find_task_to_start(const struct kap_backfills *all, int64_t *ret_wait_ns)
 {
     const int64_t now = now_ns();
     int64_t next_ns = INT64_MAX;
     for (struct kap_backfill *f = all->first; f; f = f->next) {
-        if (f->step == HAS_BEGUN || f->step == RECOVERS)
+        if (f->step == STEP_STARTED || f->step == STEP_REPLAYING)
             continue;
-        if (f->due_ns <= now || (f->step == IS_READY && f->next_ns <= now))
+        if (f->deadline_ns <= now || (f->step == STEP_READY && f->not_before_ns <= now))
             return f;
-        next_ns = KAP_MIN(next_ns, f->next_ns > now ? KAP_MIN(f->next_ns, f->due_ns) : f->due_ns);
+        next_ns = KAP_MIN(next_ns, f->not_before_ns > now ? KAP_MIN(f->not_before_ns, f->deadline_ns) : f->deadline_ns);
     }
     *ret_wait_ns = next_ns == INT64_MAX ? INT64_MAX : next_ns - now;
     return NULL;
 }
 
-static void drop_begun(struct kap_backfills *all)
+static void remove_started(struct kap_backfills *all)
 {
     for (struct kap_backfill **at = &all->first; *at;) {
         struct kap_backfill *f = *at;
-        if (f->step == HAS_BEGUN) {
+        if (f->step == STEP_STARTED) {
             *at = f->next;
-            kap_backfill_drop(f);
+            kap_backfill_unref(f);
         } else {
             at = &f->next;
         }
@@ -484,7 +494,7 @@ static void drop_begun(struct kap_backfills *all)
         all->last = &(*all->last)->next;
 }
 
-static bool reads_the_same(const struct kap_backfill *a, const struct kap_backfill *b)
+static bool have_same_sources(const struct kap_backfill *a, const struct kap_backfill *b)
 {
     return a->reads_log == b->reads_log && a->reads_influxdb == b->reads_influxdb &&
            strcmp(a->sources, b->sources) == 0;
@@ -496,54 +506,56 @@ static void choose_group(struct kap_backfills *all)
     const int64_t now = now_ns();
     const struct kap_backfill *shortest = NULL;
     for (struct kap_backfill *f = all->first; f; f = f->next) {
-        if (f->step != WAITS || f->next_ns > now)
+        if (f->step != STEP_QUEUED || f->not_before_ns > now)
             continue;
-        if (!is_wanted(f))
-            f->step = IS_READY;
-        else if (!shortest || f->reach_ns < shortest->reach_ns)
+        if (!is_still_wanted(f))
+            f->step = STEP_READY;
+        else if (!shortest || f->lookback_ns < shortest->lookback_ns)
             shortest = f;
     }
-    const int64_t most_ns = shortest ? KAP_MAX(shortest->reach_ns, SHORT_NS / LONGER) : 0;
-    for (struct kap_backfill *f = all->first; f && shortest && all->n < AT_A_TIME; f = f->next) {
-        if (f->step != WAITS || f->next_ns > now || f->reach_ns / LONGER > most_ns || !reads_the_same(f, shortest))
+    const int64_t most_ns = shortest ? KAP_MAX(shortest->lookback_ns, SHORT_LOOKBACK_NS / LOOKBACK_RATIO) : 0;
+    for (struct kap_backfill *f = all->first; f && shortest && all->ngroup < MAX_GROUP_TASKS; f = f->next) {
+        if (f->step != STEP_QUEUED || f->not_before_ns > now || f->lookback_ns / LOOKBACK_RATIO > most_ns ||
+            !have_same_sources(f, shortest))
             continue;
-        f->step = IS_READ;
-        all->group[all->n++] = f;
+        f->step = STEP_READING;
+        all->group[all->ngroup++] = f;
     }
 }
 
 /* While this server starts, InfluxDB may be starting too. A task that has just been enabled does not wait for that. */
-static bool is_read_again(const struct kap_backfills *all, const struct kap_backfill *f)
+static bool should_retry_read(const struct kap_backfills *all, const struct kap_backfill *f)
 {
-    const bool may_start = now_ns() < all->patient_until_ns && f->def->run_ns < all->began_ns;
-    return all->status != KAP_OK && (atomic_load(&all->cancel) || (all->status == KAP_ETIMEOUT && may_start));
+    const bool may_influxdb_be_starting = now_ns() < all->retry_until_ns && f->def->run_ns < all->created_ns;
+    return all->status != KAP_OK &&
+           (atomic_load(&all->cancel) || (all->status == KAP_ETIMEOUT && may_influxdb_be_starting));
 }
 
 static void end_read(struct kap_backfills *all)
 {
-    for (size_t i = 0; i < all->n; i++) {
+    for (size_t i = 0; i < all->ngroup; i++) {
         struct kap_backfill *f = all->group[i];
-        if (f->step != IS_READ)
+        if (f->step != STEP_READING)
             continue;
-        const bool again = is_read_again(all, f);
+        const bool should_retry = should_retry_read(all, f);
         if (all->status != KAP_OK)
             f->past.err = all->err;
-        const bool tries_log = !again && all->status != KAP_OK && f->reads_influxdb && f->reads_log;
-        if (tries_log)
+        const bool should_try_log_only = !should_retry && all->status != KAP_OK && f->reads_influxdb && f->reads_log;
+        if (should_try_log_only)
             note_failure(all, f->past.err.msg);
-        f->reads_influxdb = f->reads_influxdb && !tries_log;
-        f->step = again || tries_log ? WAITS : IS_READY;
-        f->next_ns = again ? now_ns() + AGAIN_NS : 0;
+        f->reads_influxdb = f->reads_influxdb && !should_try_log_only;
+        f->step = should_retry || should_try_log_only ? STEP_QUEUED : STEP_READY;
+        f->not_before_ns = should_retry ? now_ns() + RETRY_PAUSE_NS : 0;
     }
-    all->n = 0;
+    all->ngroup = 0;
 }
 
 static void start_read(struct kap_backfills *all)
 {
     choose_group(all);
-    if (all->n == 0)
+    if (all->ngroup == 0)
         return;
-    all->has_ended = false;
+    all->has_read_ended = false;
     atomic_store(&all->cancel, false);
     if (kap_thread_start(&all->reader, "past", reader_main, all) == 0)
         return;
@@ -552,45 +564,46 @@ static void start_read(struct kap_backfills *all)
 }
 
 /* One line for all tasks that began together. */
-static void report(struct kap_backfills *all)
+static void log_summary(struct kap_backfills *all)
 {
     const int64_t took_ns = now_ns() - all->since_ns;
-    if (all->unfilled)
+    if (all->nfailed)
         kap_log(KAP_LOG_WARN, "task_store", "tasks begin without the past that InfluxDB has: it could not be read",
-                kap_kv_i("tasks", (int64_t)all->unfilled), kap_kv_s("err", all->why), kap_kv_d("after", took_ns));
-    if (all->filled)
-        kap_log(KAP_LOG_INFO, "task_store", "tasks were filled with the past", kap_kv_i("tasks", (int64_t)all->filled),
+                kap_kv_i("tasks", (int64_t)all->nfailed), kap_kv_s("err", all->first_error),
                 kap_kv_d("after", took_ns));
-    all->filled = all->unfilled = 0;
-    kap_free(KAP_STEAL(all->why));
+    if (all->nsucceeded)
+        kap_log(KAP_LOG_INFO, "task_store", "tasks were filled with the past",
+                kap_kv_i("tasks", (int64_t)all->nsucceeded), kap_kv_d("after", took_ns));
+    all->nsucceeded = all->nfailed = 0;
+    kap_free(KAP_STEAL(all->first_error));
 }
 
-static void *fills_main(void *arg)
+static void *scheduler_main(void *arg)
 {
     struct kap_backfills *all = arg;
     kap_lock(&all->lock);
-    while (!all->ending || all->n) {
+    while (!all->is_stopping || all->ngroup) {
         int64_t wait_ns = INT64_MAX;
-        struct kap_backfill *f = all->ending ? NULL : next_to_begin(all, &wait_ns);
+        struct kap_backfill *f = all->is_stopping ? NULL : find_task_to_start(all, &wait_ns);
         if (f) {
-            begin(all, f);
+            start_task(all, f);
             continue;
         }
-        if (all->n && all->has_ended) {
+        if (all->ngroup && all->has_read_ended) {
             kap_thread_join(all->reader);
             end_read(all);
             continue;
         }
-        if (!all->n) {
+        if (!all->ngroup) {
             const bool any = all->first != NULL;
-            drop_begun(all);
+            remove_started(all);
             if (any && !all->first)
-                report(all);
+                log_summary(all);
             start_read(all);
-            if (next_to_begin(all, &wait_ns))
+            if (find_task_to_start(all, &wait_ns))
                 continue;
         }
-        if (wait_ns == INT64_MAX || all->ending)
+        if (wait_ns == INT64_MAX || all->is_stopping)
             kap_cond_wait(&all->changed, &all->lock);
         else
             (void)kap_cond_wait_for(&all->changed, &all->lock, wait_ns);
@@ -603,17 +616,17 @@ static void *fills_main(void *arg)
 
 struct kap_backfills *kap_backfills_new(struct kap_tasks *t)
 {
-    if (!t->opt.fill.influxdb || !t->opt.engine)
+    if (!t->opt.backfill.influxdb || !t->opt.engine)
         return NULL;
     struct kap_backfills *all = KAP_NEW(struct kap_backfills);
     all->tasks = t;
-    all->limit_ns = t->opt.fill.limit_ns ? t->opt.fill.limit_ns : LIMIT_NS;
-    all->patient_until_ns = now_ns() + all->limit_ns;
-    all->began_ns = kap_clock_wall(t->opt.clock);
+    all->limit_ns = t->opt.backfill.limit_ns ? t->opt.backfill.limit_ns : DEFAULT_LIMIT_NS;
+    all->retry_until_ns = now_ns() + all->limit_ns;
+    all->created_ns = kap_clock_wall(t->opt.clock);
     all->last = &all->first;
     kap_mutex_init(&all->lock, "tasks/fill");
     pthread_cond_init(&all->changed, NULL);
-    if (kap_thread_start(&all->thread, "filling", fills_main, all) == 0)
+    if (kap_thread_start(&all->scheduler, "filling", scheduler_main, all) == 0)
         return all;
     kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled: cannot start a thread");
     kap_mutex_destroy(&all->lock);
@@ -627,18 +640,18 @@ void kap_backfills_free(struct kap_backfills *all)
     if (!all)
         return;
     kap_lock(&all->lock);
-    all->ending = true;
+    all->is_stopping = true;
     atomic_store(&all->cancel, true);
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
-    kap_thread_join(all->thread);
+    kap_thread_join(all->scheduler);
     (void)kap_engine_await_tasks(all->tasks->opt.engine, INT64_MAX);
     while (all->first) {
         struct kap_backfill *f = all->first;
         all->first = f->next;
-        kap_backfill_drop(f);
+        kap_backfill_unref(f);
     }
-    kap_free(all->why);
+    kap_free(all->first_error);
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);

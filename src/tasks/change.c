@@ -15,14 +15,14 @@ enum kap_status kap_definition_check_id(const char *what, struct kap_str id, str
     return kap_fail(err, KAP_EINVAL, "%s ID must contain only letters, numbers, '-', '.' and '_'. %s", what, quoted.p);
 }
 
-static enum kap_status unknown_template(struct kap_str id, struct kap_error *err)
+static enum kap_status fail_unknown_template(struct kap_str id, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "unknown template %.*s: err: no template exists", KAP_STR_ARG(id));
 }
 
-enum kap_status kap_definition_begin(struct kap_tasks *t, enum kap_definition_kind kind,
-                                     const struct kap_task_request *rq, struct kap_definition **ret,
-                                     struct kap_error *err)
+enum kap_status kap_definition_new_for_request(struct kap_tasks *t, enum kap_definition_kind kind,
+                                               const struct kap_task_request *rq, struct kap_definition **ret,
+                                               struct kap_error *err)
 {
     const char *what = kind == KAP_DEFINITION_TASK ? "task" : "template";
     kap_uuid uuid;
@@ -45,11 +45,11 @@ enum kap_status kap_definition_begin(struct kap_tasks *t, enum kap_definition_ki
 
 /* Script and type of a template, for a task that is made from it. */
 static enum kap_status adopt_template(struct kap_tasks *t, struct kap_definition *def, struct kap_str id,
-                                      struct kap_str named, struct kap_error *err)
+                                      struct kap_str id_in_error, struct kap_error *err)
 {
     struct kap_definition *tmpl = kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, id);
     if (tmpl == NULL)
-        return unknown_template(named, err);
+        return fail_unknown_template(id_in_error, err);
     def->template_id = kap_arena_str(def->arena, id);
     def->script = kap_arena_str(def->arena, tmpl->script);
     def->type = tmpl->type;
@@ -65,7 +65,7 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
     if (def->type == KAP_TASK_INVALID)
         return kap_fail(err, KAP_EINVAL, "invalid task type: invalid");
     struct kap_graph *graph;
-    if (kap_definition_graph(t, def, is_template, &graph, NULL, NULL, err) != KAP_OK) {
+    if (kap_definition_build_graph(t, def, is_template, &graph, NULL, NULL, err) != KAP_OK) {
         kap_wrap(err, "invalid TICKscript");
         return KAP_EINVAL;
     }
@@ -74,9 +74,9 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
     return st;
 }
 
-static enum kap_status take_vars(struct kap_definition *def, struct kap_task_request *rq, struct kap_error *err)
+static enum kap_status move_vars(struct kap_definition *def, struct kap_task_request *rq, struct kap_error *err)
 {
-    if (rq->misfit)
+    if (rq->has_bad_vars)
         return kap_fail(err, KAP_EINVAL, "%s", rq->vars_error.msg);
     kap_tick_vars_done(&def->vars);
     def->vars = rq->vars;
@@ -84,9 +84,9 @@ static enum kap_status take_vars(struct kap_definition *def, struct kap_task_req
     return KAP_OK;
 }
 
-enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_str *id,
-                                  struct kap_str body, const struct kap_task_author *author, kap_change_fn *change,
-                                  struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_tasks_handle_request(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_str *id,
+                                         struct kap_str body, const struct kap_task_author *author,
+                                         kap_change_fn *change, struct kap_buf *out, struct kap_error *err)
 {
     struct kap_task_request rq;
     KAP_TRY(kap_task_request_parse(body, &rq, err));
@@ -100,7 +100,7 @@ enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind 
                                                      kind == KAP_DEFINITION_TASK ? "task" : "template")
                                           : change(t, old, &rq, out, err);
     t->request = NULL;
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     kap_definition_unref(old);
     kap_task_request_done(&rq);
     return st;
@@ -110,7 +110,7 @@ static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *d
 {
     struct kap_graph *graph;
     struct kap_error err;
-    if (kap_definition_graph(t, def, false, &graph, NULL, NULL, &err) != KAP_OK)
+    if (kap_definition_build_graph(t, def, false, &graph, NULL, NULL, &err) != KAP_OK)
         return true;
     const bool needs = kap_graph_needs_dbrp(graph);
     kap_graph_unref(graph);
@@ -119,8 +119,8 @@ static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *d
 
 /* --- create --- */
 
-static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
-                                struct kap_error *err)
+static enum kap_status build_new_task(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
+                                      struct kap_error *err)
 {
     if (rq->template_id.n > 0) {
         KAP_TRY(adopt_template(t, def, rq->template_id, rq->template_id, err));
@@ -131,7 +131,7 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     }
     def->enabled = rq->status == KAP_STATUS_ENABLED;
     def->file = kap_arena_str(def->arena, rq->file);
-    KAP_TRY(take_vars(def, rq, err));
+    KAP_TRY(move_vars(def, rq, err));
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(def->script, &script, err));
     enum kap_status st = kap_definition_check_script(t, def, script, false, rq->access, err);
@@ -152,19 +152,19 @@ static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def,
     return st;
 }
 
-static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
-                              struct kap_buf *out, struct kap_error *err)
+static enum kap_status create_task(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
+                                   struct kap_buf *out, struct kap_error *err)
 {
     struct kap_definition *def;
-    KAP_TRY(kap_definition_begin(t, KAP_DEFINITION_TASK, rq, &def, err));
-    enum kap_status st = fill_new(t, def, rq, err);
+    KAP_TRY(kap_definition_new_for_request(t, KAP_DEFINITION_TASK, rq, &def, err));
+    enum kap_status st = build_new_task(t, def, rq, err);
     if (st != KAP_OK) {
         kap_definition_unref(def);
         return st;
     }
     st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
     if (st == KAP_OK && def->enabled)
-        st = kap_tasks_run(t, def, err);
+        st = kap_tasks_start_locally(t, def, err);
     if (st == KAP_OK)
         st = kap_tasks_await_start(t, def->id, err);
     if (st == KAP_OK)
@@ -176,13 +176,13 @@ static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, 
 enum kap_status kap_task_create_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str body,
                                    struct kap_buf *out, struct kap_error *err)
 {
-    return kap_tasks_request(t, KAP_DEFINITION_TASK, NULL, body, author, create, out, err);
+    return kap_tasks_handle_request(t, KAP_DEFINITION_TASK, NULL, body, author, create_task, out, err);
 }
 
 /* --- update --- */
 
-enum kap_status kap_definition_keep_dbrps(const struct kap_definition *old, const struct kap_task_request *rq,
-                                          struct kap_error *err)
+enum kap_status kap_definition_check_dbrps_kept(const struct kap_definition *old, const struct kap_task_request *rq,
+                                                struct kap_error *err)
 {
     struct kap_tick_script *before, *after;
     KAP_TRY(kap_script_parse(old->script, &before, err));
@@ -205,7 +205,7 @@ static enum kap_status update_script(struct kap_tasks *t, const struct kap_defin
     if (rq->script.n == 0)
         return KAP_OK;
     def->script = kap_arena_str(def->arena, rq->script);
-    const enum kap_status st = kap_definition_keep_dbrps(old, rq, err);
+    const enum kap_status st = kap_definition_check_dbrps_kept(old, rq, err);
     if (st == KAP_OK || needs_dbrp(t, def))
         return st;
     def->ndbrps = 0;
@@ -213,17 +213,18 @@ static enum kap_status update_script(struct kap_tasks *t, const struct kap_defin
 }
 
 /* A task of a template keeps the template's present script. */
-static enum kap_status restore(struct kap_tasks *t, struct kap_definition *def, const struct kap_task_request *rq,
-                               struct kap_error *err)
+static enum kap_status restore_version(struct kap_tasks *t, struct kap_definition *def,
+                                       const struct kap_task_request *rq, struct kap_error *err)
 {
-    KAP_TRY(kap_versions_restore(def, rq->restore, err));
+    KAP_TRY(kap_versions_restore(def, rq->restore_version, err));
     return def->template_id.n ? adopt_template(t, def, def->template_id, def->template_id, err) : KAP_OK;
 }
 
-static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
-                                   struct kap_task_request *rq, struct kap_error *err)
+static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap_definition *old,
+                                           struct kap_definition *def, struct kap_task_request *rq,
+                                           struct kap_error *err)
 {
-    const bool stays = kap_str_eq(old->script, def->script) && !rq->has_vars && !rq->restore;
+    const bool is_script_unchanged = kap_str_eq(old->script, def->script) && !rq->has_vars && !rq->restore_version;
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(def->script, &script, err));
     const struct kap_dbrp *dbrps;
@@ -235,23 +236,24 @@ static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definit
         kap_definition_set_dbrps(def, dbrps, n);
     else if (rq->ndbrps > 0)
         kap_definition_set_dbrps(def, rq->dbrps, rq->ndbrps);
-    if (rq->status != KAP_STATUS_UNSAID)
+    if (rq->status != KAP_STATUS_NOT_GIVEN)
         def->enabled = rq->status == KAP_STATUS_ENABLED;
     if (rq->has_file || !kap_str_eq(old->id, def->id)) /* The old file does not define a task of another ID. */
         def->file = kap_arena_str(def->arena, rq->file);
     if (st == KAP_OK && rq->has_vars)
-        st = take_vars(def, rq, err);
+        st = move_vars(def, rq, err);
     if (st == KAP_OK)
-        st = kap_definition_check_script(t, def, script, false, stays ? KAP_HOST_FULL_ACCESS : rq->access, err);
-    if (st == KAP_OK && !stays && def->ndbrps == 0 && needs_dbrp(t, def))
+        st = kap_definition_check_script(t, def, script, false, is_script_unchanged ? KAP_HOST_FULL_ACCESS : rq->access,
+                                         err);
+    if (st == KAP_OK && !is_script_unchanged && def->ndbrps == 0 && needs_dbrp(t, def))
         st = kap_fail(err, KAP_EINVAL, "must specify dbrp");
     kap_tick_script_free(script);
     return st;
 }
 
 /* Stores the new definition; under a new ID the old one goes. */
-static enum kap_status put_update(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
-                                  struct kap_error *err)
+static enum kap_status store_updated_task(struct kap_tasks *t, const struct kap_definition *old,
+                                          struct kap_definition *def, struct kap_error *err)
 {
     const bool renamed = !kap_str_eq(old->id, def->id);
     if (renamed && kap_task_exists(t, def->id))
@@ -259,7 +261,7 @@ static enum kap_status put_update(struct kap_tasks *t, const struct kap_definiti
     KAP_TRY(kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err));
     if (!renamed)
         return KAP_OK;
-    kap_tasks_halt(t, old->id, true);
+    kap_tasks_stop_discarding(t, old->id, true);
     struct kap_error ignored;
     if (kap_tasks_remove(t, KAP_DEFINITION_TASK, old->id, &ignored) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "task_store", "failed to delete old task definition during ID change",
@@ -270,14 +272,14 @@ static enum kap_status put_update(struct kap_tasks *t, const struct kap_definiti
 /* A file that a node reads may be mended by now, a service be back. */
 static bool has_failed(struct kap_tasks *t, struct kap_str id)
 {
-    KAP_AUTO_FREE char *error = kap_tasks_error(t, id);
-    return error && t->opt.engine && !kap_engine_executing(t->opt.engine, id);
+    KAP_AUTO_FREE char *error = kap_tasks_get_error(t, id);
+    return error && t->opt.engine && !kap_engine_is_executing(t->opt.engine, id);
 }
 
 /* A running task keeps its old script until it is disabled and enabled again, as in the reference. `reload` does
  * that at once, and unchanged nodes keep their state. */
-static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
-                              struct kap_buf *out, struct kap_error *err)
+static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
+                                   struct kap_buf *out, struct kap_error *err)
 {
     KAP_TRY(kap_versions_check(old, rq, out, err));
     struct kap_definition *def = kap_definition_copy(old);
@@ -285,31 +287,31 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         def->id = kap_arena_str(def->arena, rq->id);
     enum kap_status st = kap_definition_check_id("task", def->id, err);
     if (st == KAP_OK)
-        st = rq->restore ? restore(t, def, rq, err) : update_script(t, old, def, rq, err);
+        st = rq->restore_version ? restore_version(t, def, rq, err) : update_script(t, old, def, rq, err);
     if (st == KAP_OK)
-        st = update_rest(t, old, def, rq, err);
+        st = update_other_fields(t, old, def, rq, err);
     if (st == KAP_OK) {
-        const bool turned_on = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
+        const bool is_newly_enabled = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
         def->modified_ns = kap_clock_wall(t->opt.clock);
-        const bool reloads = rq->reload && old->enabled && !renamed;
-        const bool starts = def->enabled && (turned_on || renamed || reloads);
+        const bool is_reload = rq->reload && old->enabled && !renamed;
+        const bool begins_new_run = def->enabled && (is_newly_enabled || renamed || is_reload);
         /* A member may see the reload only with a later change of the same run. */
-        def->reloading = reloads || (old->reloading && def->enabled && !starts);
-        const bool tries_again = !starts && rq->status == KAP_STATUS_ENABLED && has_failed(t, def->id);
-        if (turned_on)
+        def->reloading = is_reload || (old->reloading && def->enabled && !begins_new_run);
+        const bool is_retry = !begins_new_run && rq->status == KAP_STATUS_ENABLED && has_failed(t, def->id);
+        if (is_newly_enabled)
             def->last_enabled_ns = def->modified_ns;
-        if (starts)
+        if (begins_new_run)
             kap_definition_begin_run(def, def->modified_ns);
-        st = put_update(t, old, def, err);
-        if (st == KAP_OK && def->enabled && (reloads || tries_again))
+        st = store_updated_task(t, old, def, err);
+        if (st == KAP_OK && def->enabled && (is_reload || is_retry))
             st = kap_tasks_reload(t, def, true, err);
-        else if (st == KAP_OK && starts)
-            st = kap_tasks_run(t, def, err);
-        else if (st == KAP_OK && reloads)
-            kap_tasks_pause(t, def->id);
+        else if (st == KAP_OK && begins_new_run)
+            st = kap_tasks_start_locally(t, def, err);
+        else if (st == KAP_OK && is_reload)
+            kap_tasks_stop_saving(t, def->id);
         else if (st == KAP_OK && old->enabled && !def->enabled)
             kap_tasks_park(t, def->id);
-        if (st == KAP_OK && (starts || tries_again))
+        if (st == KAP_OK && (begins_new_run || is_retry))
             st = kap_tasks_await_start(t, def->id, err);
     }
     if (st == KAP_OK)
@@ -321,27 +323,27 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
 enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
                                    struct kap_str body, struct kap_buf *out, struct kap_error *err)
 {
-    return kap_tasks_request(t, KAP_DEFINITION_TASK, &id, body, author, update, out, err);
+    return kap_tasks_handle_request(t, KAP_DEFINITION_TASK, &id, body, author, update_task, out, err);
 }
 
 enum kap_status kap_task_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
     kap_tasks_lock_for_request(t);
-    kap_tasks_halt(t, id, true);
+    kap_tasks_stop_discarding(t, id, true);
     const enum kap_status st = kap_task_exists(t, id) ? kap_tasks_remove(t, KAP_DEFINITION_TASK, id, err) : KAP_OK;
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     return st;
 }
 
 void kap_tasks_disable_all(struct kap_tasks *t)
 {
-    kap_lock(&t->change);
+    kap_lock(&t->change_lock);
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         struct kap_error err;
         if (v[i]->enabled) {
-            kap_tasks_halt(t, v[i]->id, false);
+            kap_tasks_stop_discarding(t, v[i]->id, false);
             struct kap_definition *def = kap_definition_copy(v[i]);
             def->enabled = def->reloading = false;
             if (kap_tasks_store(t, KAP_DEFINITION_TASK, def, &err) != KAP_OK)
@@ -351,5 +353,5 @@ void kap_tasks_disable_all(struct kap_tasks *t)
         kap_definition_unref(v[i]);
     }
     kap_free(v);
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
 }

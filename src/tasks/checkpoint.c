@@ -27,7 +27,7 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
 }
 
 /* The path without a suffix; owned. An ID may be "..", or longer than a file name. */
-static char *path_of(const char *dir, struct kap_str task, const char *suffix)
+static char *make_path(const char *dir, struct kap_str task, const char *suffix)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_percent_encode(&name, task, "-_", 0);
@@ -51,20 +51,20 @@ struct kap_checkpoint_writer {
     int fd;
     char *path;
     char *task;
-    uint64_t graph;
+    uint64_t fingerprint;
     struct kap_hash *hash;
     size_t header_bytes, bytes;
     size_t old_bytes; /* of the file, if it is a spare one */
 };
 
-static uint64_t sum_of_position(int64_t position_ns)
+static uint64_t hash_position(int64_t position_ns)
 {
     return kap_str_hash(kap_strn((const char *)&position_ns, sizeof position_ns));
 }
 
 /* The numbers are known at the end only, and the line keeps the length that the largest would have. */
-static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
-                       int64_t position_ns)
+static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
+                         int64_t position_ns)
 {
     char hex[17];
     struct kap_json j;
@@ -75,7 +75,7 @@ static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *
     kap_json_key(&j, "task");
     kap_json_cstr(&j, w->task);
     kap_json_key(&j, "graph");
-    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->graph);
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->fingerprint);
     kap_json_cstr(&j, hex);
     kap_json_key(&j, "version");
     kap_json_cstr(&j, KAP_VERSION);
@@ -87,15 +87,15 @@ static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *
     kap_json_key(&j, "position");
     kap_json_i64(&j, position_ns);
     kap_json_key(&j, "position_sum");
-    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum_of_position(position_ns));
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)hash_position(position_ns));
     kap_json_cstr(&j, hex);
     kap_json_object_end(&j);
 }
 
-static size_t header_bytes(const struct kap_checkpoint_writer *w)
+static size_t measure_header(const struct kap_checkpoint_writer *w)
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
-    put_header(&longest, w, INT64_MAX, 0, INT64_MAX);
+    write_header(&longest, w, INT64_MAX, 0, INT64_MAX);
     return longest.n + 1;
 }
 
@@ -142,7 +142,7 @@ static enum kap_status create_temporary(const char *dir, struct kap_str task, st
     static _Atomic unsigned writes; /* two writers of one task do not meet */
     char suffix[32];
     snprintf(suffix, sizeof suffix, ".%u" TEMPORARY, writes++);
-    KAP_AUTO_FREE char *path = path_of(dir, task, suffix);
+    KAP_AUTO_FREE char *path = make_path(dir, task, suffix);
     w->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (w->fd < 0)
         return fail_errno(err, "create", path);
@@ -150,17 +150,17 @@ static enum kap_status create_temporary(const char *dir, struct kap_str task, st
     return KAP_OK;
 }
 
-enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
+enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t fingerprint,
                                      struct kap_checkpoint_spares *spares, struct kap_checkpoint_writer **ret,
                                      struct kap_error *err)
 {
     KAP_AUTO_FREE struct kap_checkpoint_writer *w = KAP_NEW(struct kap_checkpoint_writer);
     if (!open_spare(spares, w))
         KAP_TRY(create_temporary(dir, task, w, err));
-    w->graph = graph;
+    w->fingerprint = fingerprint;
     w->task = kap_strndup(task.p, task.n);
     w->hash = kap_hash_new();
-    w->header_bytes = header_bytes(w);
+    w->header_bytes = measure_header(w);
     *ret = KAP_STEAL(w);
     return KAP_OK;
 }
@@ -187,7 +187,7 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
     KAP_AUTO_BUF struct kap_buf header = { 0 };
     const uint64_t sum = kap_hash_end(w->hash);
     w->hash = kap_hash_new();
-    put_header(&header, w, (int64_t)w->bytes, sum, position_ns);
+    write_header(&header, w, (int64_t)w->bytes, sum, position_ns);
     while (header.n < w->header_bytes - 1)
         kap_buf_addc(&header, ' ');
     kap_buf_addc(&header, '\n');
@@ -223,11 +223,11 @@ enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct k
     return KAP_OK;
 }
 
-enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
+enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t fingerprint, struct kap_str state,
                                      int64_t position_ns, char **temporary, struct kap_error *err)
 {
     struct kap_checkpoint_writer *w;
-    KAP_TRY(kap_checkpoint_begin(dir, task, graph, NULL, &w, err));
+    KAP_TRY(kap_checkpoint_begin(dir, task, fingerprint, NULL, &w, err));
     if (kap_checkpoint_add(w, state, err) != KAP_OK) {
         kap_checkpoint_drop(w);
         return KAP_EIO;
@@ -242,7 +242,7 @@ enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint6
 enum kap_status kap_checkpoint_rename(const char *dir, struct kap_str task, const char *temporary,
                                       struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     if (rename(temporary, path) == 0)
         return KAP_OK;
     const enum kap_status st = fail_errno(err, "replace", path);
@@ -261,7 +261,7 @@ enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, cons
 enum kap_status kap_checkpoint_exchange(const char *dir, struct kap_str task, const char *temporary,
                                         struct kap_checkpoint_spares *spares, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     if (!spares->are_wanted || spares->n == KAP_COUNT(spares->paths) ||
         renameat2(AT_FDCWD, temporary, AT_FDCWD, path, RENAME_EXCHANGE) != 0)
         return kap_checkpoint_rename(dir, task, temporary, err);
@@ -276,7 +276,7 @@ void kap_checkpoint_abandon(const char *temporary)
 
 /* --- reading --- */
 
-static enum kap_status read_all(const char *path, struct kap_buf *out, struct kap_error *err)
+static enum kap_status read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
@@ -313,12 +313,13 @@ static bool has_task(const json_t *header, struct kap_str task)
 
 #define LOSS "the saved state is lost. In a cluster a task takes it from another replica"
 
-static bool is_newer(const json_t *header)
+static bool has_newer_format(const json_t *header)
 {
     return json_integer_value(json_object_get(header, "format")) > KAP_CHECKPOINT_FORMAT;
 }
 
-static enum kap_status check(const json_t *header, struct kap_str task, struct kap_str state, struct kap_error *err)
+static enum kap_status check_checkpoint(const json_t *header, struct kap_str task, struct kap_str state,
+                                        struct kap_error *err)
 {
     if (!json_is_object(header))
         return kap_fail(err, KAP_EINVAL, "it is damaged: no header");
@@ -336,13 +337,13 @@ static enum kap_status check(const json_t *header, struct kap_str task, struct k
     /* Files of earlier versions have neither key. */
     const json_t *position = json_object_get(header, "position");
     if ((position || json_object_get(header, "position_sum")) &&
-        !has_hex(header, "position_sum", sum_of_position(json_integer_value(position))))
+        !has_hex(header, "position_sum", hash_position(json_integer_value(position))))
         return kap_fail(err, KAP_EINVAL, "it is damaged: the checksum of its position differs");
     return KAP_OK;
 }
 
 /* The header line as JSON (owned, NULL: none), and what is behind it. */
-static json_t *split(struct kap_str file, struct kap_str *state)
+static json_t *split_header(struct kap_str file, struct kap_str *state)
 {
     const char *end = file.n ? memchr(file.p, '\n', KAP_MIN(file.n, (size_t)HEADER_MAX_BYTES)) : NULL;
     if (!end)
@@ -352,19 +353,19 @@ static json_t *split(struct kap_str file, struct kap_str *state)
     return json_loadb(file.p, n, 0, NULL);
 }
 
-enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t graph, struct kap_buf *state,
+enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t fingerprint, struct kap_buf *state,
                                     bool *changed, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    KAP_TRY(read_all(path, &file, err));
+    KAP_TRY(read_file(path, &file, err));
     struct kap_str rest = KAP_STR("");
-    json_t *header = split(kap_buf_str(&file), &rest);
-    const enum kap_status st = check(header, task, rest, err);
+    json_t *header = split_header(kap_buf_str(&file), &rest);
+    const enum kap_status st = check_checkpoint(header, task, rest, err);
     if (st == KAP_OK) {
         kap_buf_add(state, rest);
-        *changed = !has_hex(header, "graph", graph);
-    } else if (!is_newer(header)) {
+        *changed = !has_hex(header, "graph", fingerprint);
+    } else if (!has_newer_format(header)) {
         kap_damage_copy(path, LOSS);
     }
     json_decref(header);
@@ -381,16 +382,16 @@ static json_t *read_header(const char *path)
     const ssize_t n = read(fd, line, sizeof line);
     close(fd);
     struct kap_str rest;
-    return split(kap_strn(line, n > 0 ? (size_t)n : 0), &rest);
+    return split_header(kap_strn(line, n > 0 ? (size_t)n : 0), &rest);
 }
 
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     json_t *header = read_header(path);
     const bool exists = header != NULL;
     *ret_ns = json_integer_value(json_object_get(header, "position"));
-    if (!has_hex(header, "position_sum", sum_of_position(*ret_ns)))
+    if (!has_hex(header, "position_sum", hash_position(*ret_ns)))
         *ret_ns = 0;
     json_decref(header);
     return exists;
@@ -398,14 +399,14 @@ bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_
 
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     struct stat s;
     return stat(path, &s) == 0 ? s.st_mtim.tv_sec * INT64_C(1000000000) + s.st_mtim.tv_nsec : 0;
 }
 
 uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     struct stat s;
     return stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
 }
@@ -414,22 +415,23 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
 
 void kap_checkpoint_remove(const char *dir, struct kap_str task)
 {
-    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     unlink(path);
 }
 
 /* The task of a file; owned. NULL: the file is damaged. All of it is checked here, because a member that takes its state
  * from another one does not read it later. */
-static char *owner(const char *path)
+static char *read_task_id(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     struct kap_str state = KAP_STR("");
-    if (read_all(path, &file, NULL) != KAP_OK)
+    if (read_file(path, &file, NULL) != KAP_OK)
         return NULL;
-    json_t *header = split(kap_buf_str(&file), &state);
+    json_t *header = split_header(kap_buf_str(&file), &state);
     const char *task = json_string_value(json_object_get(header, "task"));
-    char *ret = task && (is_newer(header) || check(header, kap_str(task), state, NULL) == KAP_OK) ? kap_strdup(task)
-                                                                                                  : NULL;
+    char *ret = task && (has_newer_format(header) || check_checkpoint(header, kap_str(task), state, NULL) == KAP_OK)
+                    ? kap_strdup(task)
+                    : NULL;
     json_decref(header);
     return ret;
 }
@@ -445,7 +447,7 @@ void kap_checkpoint_sweep(const char *dir, bool (*wanted)(void *ctx, struct kap_
         if (!temporary && !(wanted && kap_str_has_suffix(name, KAP_STR(SUFFIX))))
             continue;
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, entry->d_name);
-        KAP_AUTO_FREE char *task = temporary ? NULL : owner(path);
+        KAP_AUTO_FREE char *task = temporary ? NULL : read_task_id(path);
         if (!task && !temporary)
             kap_damage_move(path, LOSS);
         if (!task || !wanted(ctx, kap_str(task)))

@@ -32,7 +32,7 @@ void kap_checkpoint_remove_spares(struct kap_checkpoint_spares *spares);
 /* Writes piece by piece under a temporary name, which readers do not see. After a failure of add, and to give up, end
  * with kap_checkpoint_drop(). `spares` may be NULL, also for the sync. KAP_EIO. */
 struct kap_checkpoint_writer;
-enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
+enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t fingerprint,
                                      struct kap_checkpoint_spares *spares, struct kap_checkpoint_writer **ret,
                                      struct kap_error *err);
 enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err);
@@ -46,7 +46,7 @@ enum { KAP_CHECKPOINT_FEW = 8 };
 enum kap_status kap_checkpoint_sync(char *const *temporaries, size_t n, struct kap_checkpoint_spares *spares,
                                     struct kap_error *err);
 /* All of that for a state that is there whole. */
-enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
+enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t fingerprint, struct kap_str state,
                                      int64_t position_ns, char **temporary, struct kap_error *err);
 /* Replaces the checkpoint with the temporary file. A failure deletes the temporary file. A power cut may bring the previous
  * checkpoint back until the directory is synced. */
@@ -61,7 +61,7 @@ enum kap_status kap_checkpoint_exchange(const char *dir, struct kap_str task, co
 void kap_checkpoint_abandon(const char *temporary);
 /* Appends the state; *changed: it is of another graph. KAP_ENOTFOUND: there is none. KAP_EINVAL: it is damaged or of
  * another task; the text says which. */
-enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t graph, struct kap_buf *state,
+enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t fingerprint, struct kap_buf *state,
                                     bool *changed, struct kap_error *err);
 /* When it was written, by the wall clock; 0: there is none. */
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task);

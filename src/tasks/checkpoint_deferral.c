@@ -13,104 +13,106 @@
 
 enum {
     LARGE_BYTES = 64 << 10,    /* of one state */
-    ALL_LARGE_BYTES = 4 << 20, /* less is not worth a longer replay */
-    MOST_ROUNDS = 30,
-    MOST_POINTS = 15000000, /* to replay: 17 minutes of 3,000 Telegraf hosts */
+    MIN_TOTAL_BYTES = 4 << 20, /* less is not worth a longer replay */
+    MAX_POSTPONED_ROUNDS = 30,
+    MAX_REPLAY_POINTS = 15000000, /* to replay: 17 minutes of 3,000 Telegraf hosts */
 };
 
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph)
 {
-    const int64_t reach_ns = graph->type == KAP_TASK_STREAM ? kap_graph_lookback(graph, 1).ns : 0;
+    const int64_t lookback_ns = graph->type == KAP_TASK_STREAM ? kap_graph_lookback(graph, 1).ns : 0;
     const bool is_replayable = kap_graph_is_replayable(graph);
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
-        e->running.reach_ns = reach_ns;
+        e->running.lookback_ns = lookback_ns;
         e->running.is_replayable = is_replayable;
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-struct kap_log_mark kap_tasks_mark_log(const struct kap_tasks *t)
+struct kap_input_log_sample kap_tasks_sample_input_log(const struct kap_tasks *t)
 {
-    const struct kap_input_log_stats s = t->opt.fill.log ? kap_input_log_stats(t->opt.fill.log)
-                                                         : (struct kap_input_log_stats){ 0 };
-    return (struct kap_log_mark){ s.written_bytes,     s.points,
-                                  s.left_out,          s.last_ns,
-                                  s.complete_after_ns, kap_clock_mono(t->opt.clock) };
+    const struct kap_input_log_stats s = t->opt.backfill.log ? kap_input_log_stats(t->opt.backfill.log)
+                                                             : (struct kap_input_log_stats){ 0 };
+    return (struct kap_input_log_sample){ s.written_bytes,     s.points,
+                                          s.left_out,          s.last_ns,
+                                          s.complete_after_ns, kap_clock_mono(t->opt.clock) };
 }
 
 /* A standby must take over quickly. Without stored topics only the checkpoint knows which alerts were sent. */
 static bool may_postpone(const struct kap_tasks *t)
 {
     const struct kap_tasks_options *o = &t->opt;
-    return o->fill.log && o->data_dir && o->fill.services->alerts_are_stored &&
-           !(o->keeps_copies && o->keeps_copies(o->placed_ctx));
+    return o->backfill.log && o->data_dir && o->backfill.services->alerts_are_stored &&
+           !(o->keeps_copies && o->keeps_copies(o->cluster_ctx));
 }
 
-static bool is_large(const struct kap_round_task *task)
+static bool is_candidate(const struct kap_round_task *task)
 {
     const struct kap_running_task *r = &task->running;
-    return r->is_replayable && r->saved_bytes >= LARGE_BYTES && task->position_ns && task->moves != r->saved_moves;
+    return r->is_replayable && r->saved_bytes >= LARGE_BYTES && task->position_ns &&
+           task->change_count != r->saved_change_count;
 }
 
 /* Whether the log will still lead from that checkpoint to the present at the next round, also if the input grows. A log that has
  * deleted segments may be limited by a full disk. */
 static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_stats *log,
-                       const struct kap_log_mark *saved)
+                       const struct kap_input_log_sample *saved)
 {
-    const uint64_t bytes = 2 * log->written_bytes - saved->written_bytes - t->round_at.written_bytes;
-    const uint64_t points = 2 * log->points - saved->points - t->round_at.points;
+    const uint64_t bytes = 2 * log->written_bytes - saved->written_bytes - t->log_at_last_round.written_bytes;
+    const uint64_t points = 2 * log->points - saved->points - t->log_at_last_round.points;
     const int64_t age_ns = kap_clock_mono(t->opt.clock) - saved->mono_ns + t->opt.checkpoint_interval_ns;
     const bool has_new_gap = log->complete_after_ns != saved->complete_after_ns &&
                              log->complete_after_ns >= saved->last_ns;
     return !has_new_gap && log->left_out == saved->left_out &&
-           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / 2 && points < MOST_POINTS &&
-           age_ns / MOST_ROUNDS < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
+           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / 2 && points < MAX_REPLAY_POINTS &&
+           age_ns / MAX_POSTPONED_ROUNDS < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
 }
 
 static int compare_checkpoint_times(const void *a, const void *b)
 {
-    const int64_t x = ((const struct kap_round_task *)a)->running.saved_at.mono_ns;
-    const int64_t y = ((const struct kap_round_task *)b)->running.saved_at.mono_ns;
+    const int64_t x = ((const struct kap_round_task *)a)->running.log_at_save.mono_ns;
+    const int64_t y = ((const struct kap_round_task *)b)->running.log_at_save.mono_ns;
     return (x > y) - (x < y);
 }
 
 void kap_tasks_postpone_large(struct kap_tasks *t, struct kap_round_task *v, size_t n)
 {
-    const struct kap_log_mark now = kap_tasks_mark_log(t);
-    int64_t all_bytes = 0;
+    const struct kap_input_log_sample now = kap_tasks_sample_input_log(t);
+    int64_t total_bytes = 0;
     for (size_t i = 0; i < n; i++)
-        all_bytes += is_large(&v[i]) ? (int64_t)v[i].running.saved_bytes : 0;
-    t->credit_bytes = KAP_MIN(t->credit_bytes + (int64_t)(now.written_bytes - t->round_at.written_bytes), all_bytes);
-    if (all_bytes >= ALL_LARGE_BYTES && may_postpone(t)) {
-        const struct kap_input_log_stats log = kap_input_log_stats(t->opt.fill.log);
+        total_bytes += is_candidate(&v[i]) ? (int64_t)v[i].running.saved_bytes : 0;
+    t->credit_bytes = KAP_MIN(t->credit_bytes + (int64_t)(now.written_bytes - t->log_at_last_round.written_bytes),
+                              total_bytes);
+    if (total_bytes >= MIN_TOTAL_BYTES && may_postpone(t)) {
+        const struct kap_input_log_stats log = kap_input_log_stats(t->opt.backfill.log);
         bool is_credit_spent = false;
         qsort(v, n, sizeof *v, compare_checkpoint_times);
         for (struct kap_round_task *task = v; task < v + n; task++) {
-            if (!is_large(task))
+            if (!is_candidate(task))
                 continue;
             const int64_t bytes = (int64_t)task->running.saved_bytes;
             is_credit_spent |= t->credit_bytes < bytes;
-            task->is_postponed = is_credit_spent && can_replay(t, &log, &task->running.saved_at);
+            task->is_postponed = is_credit_spent && can_replay(t, &log, &task->running.log_at_save);
             if (!task->is_postponed)
                 t->credit_bytes -= KAP_MIN(bytes, t->credit_bytes);
         }
     }
-    t->round_at = now;
+    t->log_at_last_round = now;
 }
 
-void kap_tasks_check_log_reach(const struct kap_tasks *t, const struct kap_round_task *v, size_t n)
+void kap_tasks_check_log_coverage(const struct kap_tasks *t, const struct kap_round_task *v, size_t n)
 {
     const struct kap_round_task *longest = NULL;
-    if (!t->opt.fill.log)
+    if (!t->opt.backfill.log)
         return;
     for (size_t i = 0; i < n; i++)
-        if (!longest || v[i].running.reach_ns > longest->running.reach_ns)
+        if (!longest || v[i].running.lookback_ns > longest->running.lookback_ns)
             longest = &v[i];
-    const struct kap_input_log_stats log = kap_input_log_stats(t->opt.fill.log);
+    const struct kap_input_log_stats log = kap_input_log_stats(t->opt.backfill.log);
     const int64_t covered_ns = log.last_ns - log.first_ns;
-    if (!longest || !log.is_full || covered_ns >= longest->running.reach_ns) {
+    if (!longest || !log.is_full || covered_ns >= longest->running.lookback_ns) {
         kap_problem_end(KAP_PROBLEM_INPUT_LOG_SHORT, KAP_STR(""));
         return;
     }
@@ -118,5 +120,5 @@ void kap_tasks_check_log_reach(const struct kap_tasks *t, const struct kap_round
                       "the input log has room for only %.1f minutes, and task %.*s looks back %.1f. Without InfluxDB, "
                       "backfilling and backtests lack the rest. Raise [input] size",
                       (double)covered_ns / (double)KAP_MINUTE, KAP_STR_ARG(longest->def->id),
-                      (double)longest->running.reach_ns / (double)KAP_MINUTE);
+                      (double)longest->running.lookback_ns / (double)KAP_MINUTE);
 }

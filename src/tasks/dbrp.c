@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Reads up to the closing quote; *p is behind it. Quotes inside are written \". */
-static bool quoted(const char **p, struct kap_buf *out)
+static bool read_quoted(const char **p, struct kap_buf *out)
 {
     for ((*p)++; **p && **p != '"'; (*p)++) {
         if (**p == '\\' && (*p)[1] == '"')
@@ -20,22 +20,22 @@ enum kap_status kap_dbrp_parse(const char *s, json_t *list, struct kap_error *er
     KAP_AUTO_BUF struct kap_buf db = { 0 };
     KAP_AUTO_BUF struct kap_buf rp = { 0 };
     const char *p = s;
-    bool good = true;
+    bool is_valid = true;
     if (*p == '"') {
-        good = quoted(&p, &db);
+        is_valid = read_quoted(&p, &db);
     } else {
         const size_t n = strcspn(p, ".");
         kap_buf_addn(&db, p, n);
         p += n;
     }
-    if (!good || *p != '.' || db.n == 0)
+    if (!is_valid || *p != '.' || db.n == 0)
         return kap_fail(err, KAP_EINVAL, "invalid dbrp %s: it must be \"database\".\"policy\", quotes are optional", s);
     p++;
     if (*p == '"')
-        good = quoted(&p, &rp) && *p == '\0';
+        is_valid = read_quoted(&p, &rp) && *p == '\0';
     else
         kap_buf_adds(&rp, p);
-    if (!good)
+    if (!is_valid)
         return kap_fail(err, KAP_EINVAL, "invalid dbrp %s: the policy's quotes do not match", s);
     json_array_append_new(list, json_pack("{s:s, s:s}", "db", db.p, "rp", rp.n ? rp.p : ""));
     return KAP_OK;

@@ -6,7 +6,7 @@
 #include "lang/tick/tick.h"
 #include "tasks/dbrp.h"
 
-static enum kap_status read_dbrps(json_t *tree, struct kap_error *err)
+static enum kap_status convert_dbrps(json_t *tree, struct kap_error *err)
 {
     json_t *given = json_object_get(tree, "dbrps"), *dbrps = json_array(), *one;
     enum kap_status st = KAP_OK;
@@ -36,7 +36,7 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
 {
     json_t *tree = NULL;
     KAP_TRY(kap_single_file_read(text, "task", &tree, err));
-    enum kap_status st = read_dbrps(tree, err);
+    enum kap_status st = convert_dbrps(tree, err);
     json_t *vars = json_deep_copy(json_object_get(tree, "vars"));
     if (st == KAP_OK)
         st = kap_references_resolve(vars, NULL, err);

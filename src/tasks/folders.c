@@ -13,14 +13,14 @@
 #include "tasks/files.h"
 #include "tasks/rule_files.h"
 
-static struct kap_str text_of(const json_t *tree, struct kap_buf *out)
+static struct kap_str dump_json(const json_t *tree, struct kap_buf *out)
 {
     KAP_AUTO_FREE char *text = json_dumps(tree, JSON_COMPACT);
     kap_buf_adds(out, text ? text : "null");
     return kap_buf_str(out);
 }
 
-static bool same_vars(const struct kap_tick_vars *a, const struct kap_tick_vars *b)
+static bool are_vars_equal(const struct kap_tick_vars *a, const struct kap_tick_vars *b)
 {
     KAP_AUTO_BUF struct kap_buf ta = { 0 };
     KAP_AUTO_BUF struct kap_buf tb = { 0 };
@@ -32,7 +32,7 @@ static bool same_vars(const struct kap_tick_vars *a, const struct kap_tick_vars 
     return kap_str_eq(kap_buf_str(&ta), kap_buf_str(&tb));
 }
 
-static bool same_dbrps(const struct kap_definition *def, const struct kap_task_request *rq)
+static bool are_dbrps_equal(const struct kap_definition *def, const struct kap_task_request *rq)
 {
     bool same = def->ndbrps == rq->ndbrps;
     for (size_t i = 0; same && i < rq->ndbrps; i++)
@@ -41,17 +41,18 @@ static bool same_dbrps(const struct kap_definition *def, const struct kap_task_r
 }
 
 /* Is the definition equal to the file already? */
-static bool is_defined(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
-                       const struct kap_definition *def, const struct kap_task_request *rq)
+static bool is_up_to_date(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
+                          const struct kap_definition *def, const struct kap_task_request *rq)
 {
     if ((rq->script.n > 0 && !kap_str_eq(rq->script, def->script)) ||
         (rq->template_id.n > 0 && !kap_str_eq(rq->template_id, def->template_id)) ||
-        (rq->ndbrps > 0 && !same_dbrps(def, rq)) || (rq->has_vars && (rq->misfit || !same_vars(&rq->vars, &def->vars))))
+        (rq->ndbrps > 0 && !are_dbrps_equal(def, rq)) ||
+        (rq->has_vars && (rq->has_bad_vars || !are_vars_equal(&rq->vars, &def->vars))))
         return false;
     if (kind == KAP_DEFINITION_TEMPLATE)
         return true;
-    KAP_AUTO_FREE char *failed = kap_tasks_error(t, def->id);
-    return def->enabled ? failed == NULL : f->keeps_disabled;
+    KAP_AUTO_FREE char *error = kap_tasks_get_error(t, def->id);
+    return def->enabled ? error == NULL : f->keeps_disabled;
 }
 
 /* Not at the start of a cluster's member: its definition may be outdated, and would then replace the later one. */
@@ -60,13 +61,14 @@ static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_tas
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 }, ignored = { 0 };
     json_t *tree = json_pack("{s:s%}", "file", file.p, file.n);
-    const enum kap_status st = kap_task_update_by(t, author, id, text_of(tree, &body), &ignored, err);
+    const enum kap_status st = kap_task_update_by(t, author, id, dump_json(tree, &body), &ignored, err);
     json_decref(tree);
     return st;
 }
 
-static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
-                              json_t *tree, bool *changed, struct kap_error *err)
+static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition_kind kind,
+                                        const struct kap_definition_file *f, json_t *tree, bool *changed,
+                                        struct kap_error *err)
 {
     const struct kap_str id = f->name;
     KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
@@ -84,7 +86,7 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
         json_object_set_new(tree, "id", json_stringn(id.p, id.n));
         if (is_task)
             json_object_set_new(tree, "status", json_string("enabled"));
-        const struct kap_str text = text_of(tree, &body);
+        const struct kap_str text = dump_json(tree, &body);
         return is_task ? kap_task_create_by(t, &author, text, &ignored, err)
                        : kap_template_create(t, text, KAP_HOST_FULL_ACCESS, &ignored, err);
     }
@@ -93,10 +95,10 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
         json_object_set_new(tree, "status", json_string("enabled"));
         json_object_set_new(tree, "reload", json_true());
     }
-    const struct kap_str text = text_of(tree, &body);
+    const struct kap_str text = dump_json(tree, &body);
     enum kap_status st = kap_task_request_parse(text, &rq, err);
     if (st == KAP_OK) {
-        *changed = !is_defined(t, kind, f, old, &rq);
+        *changed = !is_up_to_date(t, kind, f, old, &rq);
         if (*changed)
             st = is_task ? kap_task_update_by(t, &author, id, text, &ignored, err)
                          : kap_template_update_by(t, &author, id, text, &ignored, err);
@@ -108,7 +110,7 @@ static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind
     return st;
 }
 
-static enum kap_status take_script(struct kap_tasks *t, enum kap_definition_kind kind,
+static enum kap_status load_script(struct kap_tasks *t, enum kap_definition_kind kind,
                                    const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     json_t *script = json_stringn(f->text.p, f->text.n);
@@ -116,23 +118,24 @@ static enum kap_status take_script(struct kap_tasks *t, enum kap_definition_kind
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
     json_t *tree = json_object();
     json_object_set_new(tree, "script", script);
-    const enum kap_status st = define(t, kind, f, tree, changed, err);
+    const enum kap_status st = create_or_update(t, kind, f, tree, changed, err);
     json_decref(tree);
     return st;
 }
 
-static enum kap_status take_template(void *tasks, const struct kap_definition_file *f, bool *changed,
-                                     struct kap_error *err)
+static enum kap_status load_template_script(void *tasks, const struct kap_definition_file *f, bool *changed,
+                                            struct kap_error *err)
 {
-    return take_script(tasks, KAP_DEFINITION_TEMPLATE, f, changed, err);
+    return load_script(tasks, KAP_DEFINITION_TEMPLATE, f, changed, err);
 }
 
-static enum kap_status take_task(void *tasks, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+static enum kap_status load_task_script(void *tasks, const struct kap_definition_file *f, bool *changed,
+                                        struct kap_error *err)
 {
-    return take_script(tasks, KAP_DEFINITION_TASK, f, changed, err);
+    return load_script(tasks, KAP_DEFINITION_TASK, f, changed, err);
 }
 
-static enum kap_status take_task_file(void *tasks, const struct kap_definition_file *f, bool *changed,
+static enum kap_status load_task_file(void *tasks, const struct kap_definition_file *f, bool *changed,
                                       struct kap_error *err)
 {
     json_t *tree = NULL;
@@ -142,13 +145,13 @@ static enum kap_status take_task_file(void *tasks, const struct kap_definition_f
     json_object_del(tree, "id"); /* the file's name is */
     enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
     if (st == KAP_OK)
-        st = define(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
+        st = create_or_update(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
     json_decref(tree);
     return st;
 }
 
 /* The value of an ID in f->ids is the name of its file. */
-static enum kap_status take_rule(void *tasks, const struct kap_definition_file *f, const struct kap_rule_task *rule,
+static enum kap_status load_rule(void *tasks, const struct kap_definition_file *f, const struct kap_rule_task *rule,
                                  bool *changed, struct kap_error *err)
 {
     const char *name = strrchr(f->path, '/') + 1, *owner = json_string_value(json_object_get(f->ids, rule->id));
@@ -159,11 +162,11 @@ static enum kap_status take_rule(void *tasks, const struct kap_definition_file *
     struct kap_definition_file one = *f;
     one.name = kap_str(rule->id);
     one.text = rule->script;
-    const enum kap_status st = take_task(tasks, &one, changed, err);
-    return st == KAP_EEXIST ? take_task(tasks, &one, changed, err) : st; /* Other members load the file too. */
+    const enum kap_status st = load_task_script(tasks, &one, changed, err);
+    return st == KAP_EEXIST ? load_task_script(tasks, &one, changed, err) : st; /* Other members load the file too. */
 }
 
-static enum kap_status take_rule_file(void *tasks, const struct kap_definition_file *f, bool *changed,
+static enum kap_status load_rule_file(void *tasks, const struct kap_definition_file *f, bool *changed,
                                       struct kap_error *err)
 {
     struct kap_rule_file file;
@@ -175,7 +178,7 @@ static enum kap_status take_rule_file(void *tasks, const struct kap_definition_f
     for (size_t i = 0; i < file.ntasks; i++) {
         struct kap_error why;
         bool is_changed = false;
-        if (take_rule(tasks, f, &file.tasks[i], &is_changed, &why) != KAP_OK && st == KAP_OK)
+        if (load_rule(tasks, f, &file.tasks[i], &is_changed, &why) != KAP_OK && st == KAP_OK)
             st = kap_fail(err, why.status, "%s:%zu: %s", f->path, file.tasks[i].line, why.msg);
         *changed |= is_changed;
     }
@@ -183,25 +186,25 @@ static enum kap_status take_rule_file(void *tasks, const struct kap_definition_f
     return st;
 }
 
-static enum kap_status drop_template(void *tasks, struct kap_str id, struct kap_error *err)
+static enum kap_status delete_template(void *tasks, struct kap_str id, struct kap_error *err)
 {
     return kap_template_delete(tasks, id, err);
 }
 
-static enum kap_status drop_task(void *tasks, struct kap_str id, struct kap_error *err)
+static enum kap_status delete_task(void *tasks, struct kap_str id, struct kap_error *err)
 {
     return kap_task_delete(tasks, id, err);
 }
 
 /* A task needs its template, so it is loaded after it and deleted before it. */
 const struct kap_definition_folder kap_template_folders[] = {
-    { "templates", .load_rank = 1, .drop_rank = 4, .take_script = take_template, .drop = drop_template },
+    { "templates", .load_rank = 1, .drop_rank = 4, .load_script = load_template_script, .drop = delete_template },
     { 0 },
 };
 const struct kap_definition_folder kap_task_folders[] = {
-    { "tasks", .load_rank = 2, .drop_rank = 3, .take_script = take_task, .take_tree = take_task_file,
-      .drop = drop_task },
-    { KAP_RULES_FOLDER, .load_rank = 2, .drop_rank = 3, .text_has_ids = true, .take_tree = take_rule_file,
-      .drop = drop_task, .extension = KAP_RULES_EXTENSION },
+    { "tasks", .load_rank = 2, .drop_rank = 3, .load_script = load_task_script, .load_tree = load_task_file,
+      .drop = delete_task },
+    { KAP_RULES_FOLDER, .load_rank = 2, .drop_rank = 3, .text_has_ids = true, .load_tree = load_rule_file,
+      .drop = delete_task, .extension = KAP_RULES_EXTENSION },
     { 0 },
 };

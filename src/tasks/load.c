@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 struct folder {
-    const struct kap_definition_folder *is;
+    const struct kap_definition_folder *spec;
     void *ctx;
 };
 
@@ -24,13 +24,13 @@ struct load {
     const struct kap_load_options *opt;
     struct folder *folders;
     size_t n, cap;
-    json_t *known, *seen; /* in earlier runs; in this one */
+    json_t *old_manifest, *new_manifest; /* in earlier runs; in this one */
     struct kap_load_counts counts;
 };
 
-static void remember(struct load *l, const struct folder *folder, struct kap_str id)
+static void add_to_manifest(struct load *l, const struct folder *folder, struct kap_str id)
 {
-    json_object_setn_new(json_object_get(l->seen, folder->is->name), id.p, id.n, json_true());
+    json_object_setn_new(json_object_get(l->new_manifest, folder->spec->name), id.p, id.n, json_true());
 }
 
 /* --- files --- */
@@ -47,14 +47,14 @@ static enum kap_status read_file(const char *path, struct kap_buf *out, struct k
     }
     ssize_t n = 0;
     do {
-        char *room = out->n <= KAP_LOAD_FILE_BYTES ? kap_buf_reserve(out, 65536) : NULL;
-        n = room ? read(fd, room, 65536) : 0;
+        char *space = out->n <= KAP_LOAD_FILE_BYTES ? kap_buf_reserve(out, 65536) : NULL;
+        n = space ? read(fd, space, 65536) : 0;
         out->n += n > 0 ? (size_t)n : 0;
     } while (n > 0 || (n < 0 && errno == EINTR));
-    const int failed = n < 0 ? errno : 0;
+    const int read_errno = n < 0 ? errno : 0;
     close(fd);
-    if (failed)
-        return kap_fail(err, KAP_EIO, "cannot be read: %s", strerror(failed));
+    if (read_errno)
+        return kap_fail(err, KAP_EIO, "cannot be read: %s", strerror(read_errno));
     if (out->n > KAP_LOAD_FILE_BYTES)
         return kap_fail(err, KAP_ELIMIT, "is larger than %d bytes", KAP_LOAD_FILE_BYTES);
     return kap_text_decode(out, err);
@@ -67,15 +67,16 @@ static bool has_extension(const char *name, const char *const *extensions)
     return *extensions != NULL;
 }
 
-static const char *const scripts[] = { ".tick", NULL }, *const trees[] = { ".json", ".yaml", ".yml", NULL };
+static const char *const script_extensions[] = { ".tick", NULL }, *const tree_extensions[] = { ".json", ".yaml", ".yml",
+                                                                                               NULL };
 
-static int by_name(const struct dirent **a, const struct dirent **b)
+static int compare_names(const struct dirent **a, const struct dirent **b)
 {
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
 static void load_file(struct load *l, const char *dir, const struct folder *folder, const char *name,
-                      kap_definition_take_fn take)
+                      kap_definition_load_fn take)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -86,7 +87,7 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
                                            .name = kap_strn(name, (size_t)(strrchr(name, '.') - name)),
                                            .text = kap_buf_str(&text),
                                            .keeps_disabled = l->opt->keeps_disabled,
-                                           .ids = json_object_get(l->seen, folder->is->name) };
+                                           .ids = json_object_get(l->new_manifest, folder->spec->name) };
     if (st == KAP_OK)
         st = take(folder->ctx, &f, &changed, &err);
     if (st == KAP_EEXIST) { /* Another member has loaded the same file at this moment. */
@@ -94,10 +95,10 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
         st = take(folder->ctx, &f, &changed, &err);
     }
     /* A mistake in a file deletes nothing. If the file may have had any ID, all definitions of the folder stay. */
-    if (!folder->is->text_has_ids)
-        remember(l, folder, f.name);
+    if (!folder->spec->text_has_ids)
+        add_to_manifest(l, folder, f.name);
     else if (st != KAP_OK)
-        json_object_update_missing(f.ids, json_object_get(l->known, folder->is->name));
+        json_object_update_missing(f.ids, json_object_get(l->old_manifest, folder->spec->name));
     if (st != KAP_OK) {
         l->counts.failed++;
         kap_log(KAP_LOG_ERROR, "load", "cannot load file", kap_kv_s("file", path), kap_kv_s("err", err.msg));
@@ -105,27 +106,27 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
         l->counts.unchanged++;
     } else {
         l->counts.loaded++;
-        kap_log(KAP_LOG_INFO, "load", "loaded", kap_kv_s("kind", folder->is->name), kap_kv_s("file", path));
+        kap_log(KAP_LOG_INFO, "load", "loaded", kap_kv_s("kind", folder->spec->name), kap_kv_s("file", path));
     }
 }
 
 /* Loads the scripts of a folder, and then its other files. */
 static enum kap_status load_folder(struct load *l, const struct folder *folder, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", l->opt->dir, folder->is->name);
+    KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", l->opt->dir, folder->spec->name);
     struct dirent **entries = NULL;
-    json_object_set_new(l->seen, folder->is->name, json_object());
-    const int n = scandir(dir, &entries, NULL, by_name);
+    json_object_set_new(l->new_manifest, folder->spec->name, json_object());
+    const int n = scandir(dir, &entries, NULL, compare_names);
     if (n < 0)
         return errno == ENOENT ? KAP_OK : kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
-    for (int i = 0; i < n && folder->is->take_script; i++)
-        if (has_extension(entries[i]->d_name, scripts))
-            load_file(l, dir, folder, entries[i]->d_name, folder->is->take_script);
+    for (int i = 0; i < n && folder->spec->load_script; i++)
+        if (has_extension(entries[i]->d_name, script_extensions))
+            load_file(l, dir, folder, entries[i]->d_name, folder->spec->load_script);
     for (int i = 0; i < n; i++) {
-        const char *const own[] = { folder->is->extension, NULL };
-        if (folder->is->take_tree &&
-            (has_extension(entries[i]->d_name, trees) || has_extension(entries[i]->d_name, own)))
-            load_file(l, dir, folder, entries[i]->d_name, folder->is->take_tree);
+        const char *const own[] = { folder->spec->extension, NULL };
+        if (folder->spec->load_tree &&
+            (has_extension(entries[i]->d_name, tree_extensions) || has_extension(entries[i]->d_name, own)))
+            load_file(l, dir, folder, entries[i]->d_name, folder->spec->load_tree);
         kap_free(entries[i]);
     }
     kap_free(entries);
@@ -134,37 +135,38 @@ static enum kap_status load_folder(struct load *l, const struct folder *folder, 
 
 /* --- memory --- */
 
-static enum kap_status read_memory(struct load *l, struct kap_error *err)
+static enum kap_status read_manifest(struct load *l, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    l->known = json_object();
-    if (access(l->opt->memory, F_OK) != 0)
+    l->old_manifest = json_object();
+    if (access(l->opt->manifest_path, F_OK) != 0)
         return KAP_OK;
-    if (kap_data_read_file(l->opt->memory, KAP_LOAD_FILE_BYTES, &text, err) == KAP_EIO)
+    if (kap_data_read_file(l->opt->manifest_path, KAP_LOAD_FILE_BYTES, &text, err) == KAP_EIO)
         return KAP_EIO;
     json_t *tree = json_loadb(text.p ? text.p : "", text.n, 0, NULL);
     if (!json_is_object(tree)) {
         json_decref(tree);
-        kap_damage_move(l->opt->memory, "definitions whose files were removed since the last start are not deleted");
+        kap_damage_move(l->opt->manifest_path,
+                        "definitions whose files were removed since the last start are not deleted");
         return KAP_OK;
     }
-    json_decref(l->known);
-    l->known = tree;
+    json_decref(l->old_manifest);
+    l->old_manifest = tree;
     return KAP_OK;
 }
 
-static enum kap_status write_memory(const struct load *l, struct kap_error *err)
+static enum kap_status write_manifest(const struct load *l, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *text = json_dumps(l->seen, JSON_SORT_KEYS | JSON_INDENT(1));
-    return kap_file_replace(l->opt->memory, kap_str(text), err);
+    KAP_AUTO_FREE char *text = json_dumps(l->new_manifest, JSON_SORT_KEYS | JSON_INDENT(1));
+    return kap_file_replace(l->opt->manifest_path, kap_str(text), err);
 }
 
 /* A definition may have moved between two folders of its kind. */
 static bool has_file(const struct load *l, const struct folder *folder, const char *id)
 {
     for (size_t i = 0; i < l->n; i++)
-        if (l->folders[i].is->drop == folder->is->drop &&
-            json_object_get(json_object_get(l->seen, l->folders[i].is->name), id))
+        if (l->folders[i].spec->drop == folder->spec->drop &&
+            json_object_get(json_object_get(l->new_manifest, l->folders[i].spec->name), id))
             return true;
     return false;
 }
@@ -172,19 +174,19 @@ static bool has_file(const struct load *l, const struct folder *folder, const ch
 /* Deletes definitions whose file was removed. Those that cannot be deleted are tried again the next time. */
 static void remove_missing(struct load *l, const struct folder *folder)
 {
-    const char *id, *kind = folder->is->name;
+    const char *id, *kind = folder->spec->name;
     json_t *value;
     struct kap_error err;
-    json_object_foreach(json_object_get(l->known, kind), id, value)
+    json_object_foreach(json_object_get(l->old_manifest, kind), id, value)
     {
         if (has_file(l, folder, id))
             continue;
-        if (folder->is->drop(folder->ctx, kap_str(id), &err) == KAP_OK) {
+        if (folder->spec->drop(folder->ctx, kap_str(id), &err) == KAP_OK) {
             l->counts.removed++;
             kap_log(KAP_LOG_INFO, "load", "deleted a definition whose file was removed", kap_kv_s("kind", kind),
                     kap_kv_s("id", id));
         } else {
-            remember(l, folder, kap_str(id));
+            add_to_manifest(l, folder, kap_str(id));
             kap_log(KAP_LOG_ERROR, "load", "cannot delete a definition whose file was removed", kap_kv_s("kind", kind),
                     kap_kv_s("id", id), kap_kv_s("err", err.msg));
         }
@@ -193,14 +195,14 @@ static void remove_missing(struct load *l, const struct folder *folder)
 
 /* --- all folders --- */
 
-static int by_load_rank(const void *a, const void *b)
+static int compare_load_ranks(const void *a, const void *b)
 {
-    return ((const struct folder *)a)->is->load_rank - ((const struct folder *)b)->is->load_rank;
+    return ((const struct folder *)a)->spec->load_rank - ((const struct folder *)b)->spec->load_rank;
 }
 
-static int by_drop_rank(const void *a, const void *b)
+static int compare_drop_ranks(const void *a, const void *b)
 {
-    return ((const struct folder *)a)->is->drop_rank - ((const struct folder *)b)->is->drop_rank;
+    return ((const struct folder *)a)->spec->drop_rank - ((const struct folder *)b)->spec->drop_rank;
 }
 
 static void find_folders(struct load *l)
@@ -208,7 +210,7 @@ static void find_folders(struct load *l)
     KAP_GROW(l->folders, l->cap, 1); /* qsort() needs an array even if it is empty */
     for (enum kap_definition_kind kind = 0; kind < KAP_DEFINITION_KINDS; kind++) {
         struct folder f;
-        for (f.is = kap_definitions_folders(l->opt->definitions, kind, &f.ctx); f.is && f.is->name; f.is++) {
+        for (f.spec = kap_definitions_folders(l->opt->definitions, kind, &f.ctx); f.spec && f.spec->name; f.spec++) {
             KAP_GROW(l->folders, l->cap, l->n + 1);
             l->folders[l->n++] = f;
         }
@@ -217,16 +219,16 @@ static void find_folders(struct load *l)
 
 static enum kap_status load_all(struct load *l, struct kap_error *err)
 {
-    KAP_TRY(read_memory(l, err));
-    l->seen = json_object();
+    KAP_TRY(read_manifest(l, err));
+    l->new_manifest = json_object();
     find_folders(l);
-    qsort(l->folders, l->n, sizeof *l->folders, by_load_rank);
+    qsort(l->folders, l->n, sizeof *l->folders, compare_load_ranks);
     for (size_t i = 0; i < l->n; i++)
         KAP_TRY(load_folder(l, &l->folders[i], err));
-    qsort(l->folders, l->n, sizeof *l->folders, by_drop_rank);
+    qsort(l->folders, l->n, sizeof *l->folders, compare_drop_ranks);
     for (size_t i = 0; i < l->n; i++)
         remove_missing(l, &l->folders[i]);
-    return write_memory(l, err);
+    return write_manifest(l, err);
 }
 
 enum kap_status kap_load(const struct kap_load_options *options, struct kap_load_counts *ret, struct kap_error *err)
@@ -239,8 +241,8 @@ enum kap_status kap_load(const struct kap_load_options *options, struct kap_load
     }
     const enum kap_status st = load_all(&l, err);
     kap_free(l.folders);
-    json_decref(l.known);
-    json_decref(l.seen);
+    json_decref(l.old_manifest);
+    json_decref(l.new_manifest);
     if (st == KAP_OK)
         *ret = l.counts;
     return st;

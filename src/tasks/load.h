@@ -18,8 +18,8 @@
 struct kap_load_options {
     struct kap_definitions *definitions;
     const char *dir;
-    const char *memory;  /* file that holds what was loaded, for deletions; written anew each time */
-    bool keeps_disabled; /* a disabled task that equals its file is not enabled */
+    const char *manifest_path; /* file that holds what was loaded, for deletions; written anew each time */
+    bool keeps_disabled;       /* a disabled task that equals its file is not enabled */
 };
 
 struct kap_load_counts {

@@ -11,15 +11,15 @@ static void make_outline(struct kap_tasks *t, struct kap_definition *def)
     struct kap_graph *graph;
     struct kap_task_outline *outline = NULL;
     struct kap_error ignored; /* A script that cannot be evaluated has no alerts. */
-    if (kap_definition_graph(t, def, false, &graph, NULL, NULL, &ignored) == KAP_OK) {
+    if (kap_definition_build_graph(t, def, false, &graph, NULL, NULL, &ignored) == KAP_OK) {
         outline = kap_task_outline_new(graph, def->id);
         kap_graph_unref(graph);
     }
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     if (!def->is_outlined)
         def->outline = KAP_STEAL(outline);
     def->is_outlined = true;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     kap_task_outline_free(outline);
 }
 
@@ -28,11 +28,11 @@ void kap_tasks_each_outline(struct kap_tasks *t,
 {
     size_t n = 0;
     void *entry;
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     KAP_AUTO_FREE struct kap_definition **all = KAP_ARRAY(struct kap_definition *, kap_map_len(t->tasks) + 1);
     for (size_t i = 0; kap_map_next(t->tasks, &i, NULL, &entry);)
         all[n++] = kap_definition_ref(((struct kap_task_entry *)entry)->def);
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     for (size_t i = 0; i < n; i++) {
         if (!all[i]->is_outlined)
             make_outline(t, all[i]);
@@ -75,7 +75,7 @@ enum kap_status kap_tasks_check_queries(const struct kap_tasks *t, const struct 
 {
     struct kap_graph *graph;
     enum kap_status st = KAP_OK;
-    KAP_TRY(kap_definition_graph(t, def, false, &graph, NULL, NULL, err));
+    KAP_TRY(kap_definition_build_graph(t, def, false, &graph, NULL, NULL, err));
     for (size_t i = 0; i < graph->n && st == KAP_OK; i++)
         st = check_query(graph->nodes[i], err);
     kap_graph_unref(graph);

@@ -17,40 +17,40 @@ void kap_parked_free(struct kap_parked_state *p)
 }
 
 /* Returns the previous one, or `p` itself if the task does not exist. */
-static struct kap_parked_state *exchange(struct kap_tasks *t, struct kap_str id, struct kap_parked_state *p)
+static struct kap_parked_state *swap_parked_state(struct kap_tasks *t, struct kap_str id, struct kap_parked_state *p)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     struct kap_parked_state *previous = e ? e->parked : p;
     if (e)
         e->parked = p;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return previous;
 }
 
 void kap_tasks_park(struct kap_tasks *t, struct kap_str id)
 {
-    if (t->opt.engine && t->opt.checkpoints && kap_engine_executing(t->opt.engine, id)) {
+    if (t->opt.engine && t->opt.checkpoint_dir && kap_engine_is_executing(t->opt.engine, id)) {
         struct kap_parked_state *p = KAP_NEW(struct kap_parked_state);
-        p->graph = kap_tasks_running(t, id).graph;
+        p->fingerprint = kap_tasks_get_running(t, id).fingerprint;
         if (t->opt.source_stop)
             t->opt.source_stop(t->opt.source_ctx, id);
-        const bool saved = kap_engine_stop_saving(t->opt.engine, id, &p->state, &p->position_ns, NULL) == KAP_OK;
-        p->until_ns = kap_clock_mono(t->opt.clock) + PARKED_NS;
-        kap_parked_free(saved && p->state.n ? exchange(t, id, p) : p);
+        const bool saved = kap_engine_stop_and_save(t->opt.engine, id, &p->state, &p->position_ns, NULL) == KAP_OK;
+        p->expires_ns = kap_clock_mono(t->opt.clock) + PARKED_NS;
+        kap_parked_free(saved && p->state.n ? swap_parked_state(t, id, p) : p);
     }
-    kap_tasks_halt(t, id, true);
+    kap_tasks_stop_discarding(t, id, true);
 }
 
 void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def)
 {
-    struct kap_parked_state *p = exchange(t, def->id, NULL);
+    struct kap_parked_state *p = swap_parked_state(t, def->id, NULL);
     struct kap_graph *graph;
     struct kap_error err;
-    if (p && kap_clock_mono(t->opt.clock) < p->until_ns &&
-        kap_definition_graph(t, def, false, &graph, NULL, NULL, &err) == KAP_OK) {
-        if (kap_definition_fingerprint(def, graph) != p->graph)
-            kap_tasks_keep(t, def->id, p->graph, kap_buf_str(&p->state), p->position_ns);
+    if (p && kap_clock_mono(t->opt.clock) < p->expires_ns &&
+        kap_definition_build_graph(t, def, false, &graph, NULL, NULL, &err) == KAP_OK) {
+        if (kap_definition_fingerprint(def, graph) != p->fingerprint)
+            kap_tasks_write_checkpoint(t, def->id, p->fingerprint, kap_buf_str(&p->state), p->position_ns);
         kap_graph_unref(graph);
     }
     kap_parked_free(p);
@@ -61,11 +61,11 @@ void kap_tasks_expire_parked(struct kap_tasks *t)
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
     size_t i = 0;
     void *value;
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     while (kap_map_next(t->tasks, &i, NULL, &value)) {
         struct kap_task_entry *e = value;
-        if (e->parked && e->parked->until_ns <= now_ns)
+        if (e->parked && e->parked->expires_ns <= now_ns)
             kap_parked_free(KAP_STEAL(e->parked));
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }

@@ -20,11 +20,11 @@ enum { FORMAT = 1 };
 /* --- at the start of a task --- */
 
 /* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
-int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
-                           const struct kap_task_begin *from)
+int64_t kap_tasks_get_state_position(const struct kap_tasks *t, const struct kap_definition *def,
+                                     const struct kap_task_start_params *from)
 {
     int64_t position_ns;
-    if (t->opt.checkpoints && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns))
+    if (t->opt.checkpoint_dir && kap_checkpoint_position(t->opt.checkpoint_dir, def->id, &position_ns))
         return position_ns;
     return from->since_ns ? from->since_ns : def->run_ns;
 }
@@ -33,52 +33,53 @@ static bool is_saved_recently(struct kap_tasks *t, struct kap_str id)
 {
     const int64_t span_ns = kap_input_log_unsaved_span(t->opt.checkpoint_interval_ns);
     return kap_tasks_saved_position(t, id) &&
-           (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoints, id) <= span_ns);
+           (!span_ns || kap_clock_wall(t->opt.clock) - kap_checkpoint_time(t->opt.checkpoint_dir, id) <= span_ns);
 }
 
-bool kap_tasks_continues_moved(struct kap_tasks *t, const struct kap_definition *def, const struct kap_task_begin *from)
+bool kap_tasks_can_replay_after_move(struct kap_tasks *t, const struct kap_definition *def,
+                                     const struct kap_task_start_params *from)
 {
-    const struct kap_recovery_span *span = from->held.recovery ? kap_recovery_span(from->held.recovery) : NULL;
+    const struct kap_recovery_span *span = from->buffered.recovery ? kap_recovery_span(from->buffered.recovery) : NULL;
     if (!from->has_moved || !span || !span->has_moved)
         return false;
-    const int64_t position_ns = kap_tasks_position(t, def, from);
+    const int64_t position_ns = kap_tasks_get_state_position(t, def, from);
     return position_ns &&
-           (position_ns >= span->recent_ns || kap_tasks_saved_position(t, def->id) >= from->held.complete_after_ns);
+           (position_ns >= span->recent_ns || kap_tasks_saved_position(t, def->id) >= from->buffered.complete_after_ns);
 }
 
 static struct kap_task_positions get_positions(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const struct kap_task_positions positions = e ? e->positions : (struct kap_task_positions){ 0 };
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return positions;
 }
 
 static void set_positions(struct kap_tasks *t, struct kap_str id, struct kap_task_positions positions)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->positions = positions;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
 /* Recent points are never skipped, as a task without state may have left their outputs to another member. */
-void kap_tasks_place_replay(struct kap_tasks *t, const struct kap_definition *def, struct kap_task_begin *from)
+void kap_tasks_plan_replay(struct kap_tasks *t, const struct kap_definition *def, struct kap_task_start_params *from)
 {
-    struct kap_buffered_input *held = &from->held;
-    held->is_outdated = from->has_moved && def->type == KAP_TASK_STREAM && !is_saved_recently(t, def->id) &&
-                        !kap_tasks_continues_moved(t, def, from);
-    if (!held->recovery)
+    struct kap_buffered_input *buffered = &from->buffered;
+    buffered->is_outdated = from->has_moved && def->type == KAP_TASK_STREAM && !is_saved_recently(t, def->id) &&
+                            !kap_tasks_can_replay_after_move(t, def, from);
+    if (!buffered->recovery)
         return;
-    const int64_t recent_ns = kap_recovery_span(held->recovery)->recent_ns;
-    const struct kap_task_positions known = get_positions(t, def->id);
-    const bool has_position = known.unchanged_ns ||
-                              (t->opt.checkpoints && kap_checkpoint_bytes(t->opt.checkpoints, def->id));
-    held->position_ns = kap_tasks_position(t, def, from);
-    held->skipped_ns = has_position && !held->is_outdated ? KAP_MIN(known.unchanged_ns, recent_ns) : recent_ns;
-    held->outputs_stored_ns = known.outputs_ns;
+    const int64_t recent_ns = kap_recovery_span(buffered->recovery)->recent_ns;
+    const struct kap_task_positions stored = get_positions(t, def->id);
+    const bool has_position = stored.unchanged_ns ||
+                              (t->opt.checkpoint_dir && kap_checkpoint_bytes(t->opt.checkpoint_dir, def->id));
+    buffered->position_ns = kap_tasks_get_state_position(t, def, from);
+    buffered->skipped_ns = has_position && !buffered->is_outdated ? KAP_MIN(stored.unchanged_ns, recent_ns) : recent_ns;
+    buffered->outputs_stored_ns = stored.outputs_ns;
 }
 
 /* --- the file --- */
@@ -106,19 +107,19 @@ void kap_tasks_load_positions(struct kap_tasks *t)
 static struct kap_task_positions advance_positions(struct kap_tasks *t, const struct kap_round_task *task)
 {
     const struct kap_str id = task->def->id;
-    const struct kap_running_task now = kap_tasks_running(t, id);
-    const struct kap_task_here here = kap_tasks_here(t, id);
+    const struct kap_running_task now = kap_tasks_get_running(t, id);
+    const struct kap_task_replica replica = kap_tasks_get_replica(t, id);
     struct kap_task_positions positions = get_positions(t, id);
-    const bool has_run = task->position_ns && task->moves && now.generation == task->running.generation;
+    const bool has_run = task->position_ns && task->change_count && now.generation == task->running.generation;
     if (has_run && task->is_postponed)
         positions.outputs_ns = task->position_ns;
-    else if (has_run && now.saved_moves >= task->moves)
+    else if (has_run && now.saved_change_count >= task->change_count)
         positions = (struct kap_task_positions){ .unchanged_ns = task->position_ns };
-    else if (here.run_ns == 0) /* It runs on other members. */
+    else if (replica.run_ns == 0) /* It runs on other members. */
         positions = (struct kap_task_positions){ 0 };
-    else if (here.presence == KAP_TASK_ABSENT && !here.starts && !kap_tasks_is_aside(t, id))
+    else if (replica.status == KAP_TASK_ABSENT && !replica.is_starting && !kap_tasks_has_background_start(t, id))
         positions.unchanged_ns =
-            kap_input_log_stats(t->opt.fill.log).last_ns; /* A task that has failed misses its points. */
+            kap_input_log_stats(t->opt.backfill.log).last_ns; /* A task that has failed misses its points. */
     set_positions(t, id, positions);
     return positions;
 }
@@ -137,7 +138,7 @@ void kap_tasks_store_positions(struct kap_tasks *t, const struct kap_round_task 
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     struct kap_error err;
     bool has_postponed = false;
-    if (!t->opt.data_dir || !t->opt.fill.log)
+    if (!t->opt.data_dir || !t->opt.backfill.log)
         return;
     for (size_t i = 0; i < n; i++) {
         if (v[i].def->type != KAP_TASK_STREAM)
@@ -151,9 +152,9 @@ void kap_tasks_store_positions(struct kap_tasks *t, const struct kap_round_task 
     if (file.n == 0 || kap_str_hash(kap_buf_str(&file)) == t->positions_hash)
         return;
     if (has_postponed) {
-        kap_input_log_sync(t->opt.fill.log);
+        kap_input_log_sync(t->opt.backfill.log);
         if (t->opt.store_outputs)
-            t->opt.store_outputs(t->opt.placed_ctx);
+            t->opt.store_outputs(t->opt.cluster_ctx);
     }
     if (write_positions(t, kap_buf_str(&file), &err) != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "task_store", "cannot store the positions of tasks", kap_kv_s("err", err.msg));

@@ -51,7 +51,7 @@ void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v
         d->dbrps[i] = (struct kap_dbrp){ kap_arena_str(d->arena, v[i].db), kap_arena_str(d->arena, v[i].rp) };
 }
 
-static void vars_copy(const struct kap_tick_vars *from, struct kap_tick_vars *to)
+static void copy_vars(const struct kap_tick_vars *from, struct kap_tick_vars *to)
 {
     if (from->n == 0)
         return;
@@ -77,7 +77,7 @@ struct kap_definition *kap_definition_copy(const struct kap_definition *d)
     copy->versions = kap_arena_str(copy->arena, d->versions);
     copy->file = kap_arena_str(copy->arena, d->file);
     copy->type = d->type;
-    vars_copy(&d->vars, &copy->vars);
+    copy_vars(&d->vars, &copy->vars);
     copy->enabled = d->enabled;
     copy->created_ns = d->created_ns;
     copy->modified_ns = d->modified_ns;
@@ -194,7 +194,7 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
 /* --- requests --- */
 
 /* An optional string; false: it is something else. */
-static bool take_str(const json_t *json, const char *name, struct kap_str *ret)
+static bool read_optional_str(const json_t *json, const char *name, struct kap_str *ret)
 {
     const json_t *v = json_object_get(json, name);
     *ret = kap_json_get_str(json, name);
@@ -202,14 +202,14 @@ static bool take_str(const json_t *json, const char *name, struct kap_str *ret)
 }
 
 /* An optional number from 1; false: it is something else. */
-static bool take_number(const json_t *json, const char *name, int64_t *ret)
+static bool read_optional_number(const json_t *json, const char *name, int64_t *ret)
 {
     const json_t *v = json_object_get(json, name);
     *ret = kap_json_get_int(json, name);
     return v == NULL || json_is_null(v) || *ret > 0;
 }
 
-static bool take_dbrps(struct kap_task_request *rq, const json_t *list)
+static bool read_dbrps(struct kap_task_request *rq, const json_t *list)
 {
     if (list == NULL || json_is_null(list))
         return true;
@@ -219,13 +219,14 @@ static bool take_dbrps(struct kap_task_request *rq, const json_t *list)
     rq->dbrps = KAP_ARRAY(struct kap_dbrp, rq->ndbrps + 1);
     for (size_t i = 0; i < rq->ndbrps; i++) {
         const json_t *item = json_array_get(list, i);
-        if (!json_is_object(item) || !take_str(item, "db", &rq->dbrps[i].db) || !take_str(item, "rp", &rq->dbrps[i].rp))
+        if (!json_is_object(item) || !read_optional_str(item, "db", &rq->dbrps[i].db) ||
+            !read_optional_str(item, "rp", &rq->dbrps[i].rp))
             return false;
     }
     return true;
 }
 
-static bool take_all(struct kap_task_request *rq, json_t *json)
+static bool read_request(struct kap_task_request *rq, json_t *json)
 {
     static const char *const members[] = { "id",    "template-id", "script", "type", "status",
                                            "dbrps", "vars",        "reload", "db",   "rp" };
@@ -233,26 +234,27 @@ static bool take_all(struct kap_task_request *rq, json_t *json)
     kap_json_name_members(json, members, KAP_COUNT(members));
     for (size_t i = 0; i < json_array_size(json_object_get(json, "dbrps")); i++)
         kap_json_name_members(json_array_get(json_object_get(json, "dbrps"), i), members, KAP_COUNT(members));
-    if (!take_str(json, "id", &rq->id) || !take_str(json, "template-id", &rq->template_id) ||
-        !take_str(json, "script", &rq->script) || !take_str(json, "type", &type) ||
-        !take_str(json, "status", &status) || !take_dbrps(rq, json_object_get(json, "dbrps")))
+    if (!read_optional_str(json, "id", &rq->id) || !read_optional_str(json, "template-id", &rq->template_id) ||
+        !read_optional_str(json, "script", &rq->script) || !read_optional_str(json, "type", &type) ||
+        !read_optional_str(json, "status", &status) || !read_dbrps(rq, json_object_get(json, "dbrps")))
         return false;
     rq->type = kap_str_is(type, "stream")  ? KAP_TASK_STREAM
                : kap_str_is(type, "batch") ? KAP_TASK_BATCH
                                            : KAP_TASK_INVALID;
     rq->status = kap_str_is(status, "enabled")    ? KAP_STATUS_ENABLED
                  : kap_str_is(status, "disabled") ? KAP_STATUS_DISABLED
-                                                  : KAP_STATUS_UNSAID;
-    if (!take_str(json, "note", &rq->note) || !take_str(json, "by", &rq->by) ||
-        !take_number(json, "if-version", &rq->if_version) || !take_number(json, "restore-version", &rq->restore))
+                                                  : KAP_STATUS_NOT_GIVEN;
+    if (!read_optional_str(json, "note", &rq->note) || !read_optional_str(json, "by", &rq->by) ||
+        !read_optional_number(json, "if-version", &rq->if_version) ||
+        !read_optional_number(json, "restore-version", &rq->restore_version))
         return false;
-    if ((type.n > 0 && rq->type == KAP_TASK_INVALID) || (status.n > 0 && rq->status == KAP_STATUS_UNSAID))
+    if ((type.n > 0 && rq->type == KAP_TASK_INVALID) || (status.n > 0 && rq->status == KAP_STATUS_NOT_GIVEN))
         return false;
     const enum kap_status st = kap_tick_vars_from_json(json_object_get(json, "vars"), &rq->vars, &rq->vars_error);
-    rq->misfit = st == KAP_ESTATE;
-    if (st != KAP_OK && !rq->misfit)
+    rq->has_bad_vars = st == KAP_ESTATE;
+    if (st != KAP_OK && !rq->has_bad_vars)
         return false;
-    rq->has_vars = rq->vars.n > 0 || rq->misfit;
+    rq->has_vars = rq->vars.n > 0 || rq->has_bad_vars;
     rq->has_file = json_is_string(json_object_get(json, "file"));
     rq->file = kap_utf8_cut(kap_str(kap_json_get_cstr(json, "file")), FILE_BYTES);
     rq->reload = json_is_true(json_object_get(json, "reload"));
@@ -264,7 +266,7 @@ enum kap_status kap_task_request_parse(struct kap_str body, struct kap_task_requ
     *ret = (struct kap_task_request){ .type = KAP_TASK_INVALID };
     ret->json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     const bool usable = json_is_object(ret->json) || json_is_null(ret->json);
-    if (usable && take_all(ret, ret->json))
+    if (usable && read_request(ret, ret->json))
         return KAP_OK;
     kap_task_request_done(ret);
     return kap_fail(err, KAP_EINVAL, "invalid JSON");

@@ -8,11 +8,11 @@
 
 #define FIRST_PAUSE_NS KAP_S
 #define LONGEST_PAUSE_NS (5 * KAP_MINUTE)
-#define SETTLED_NS (30 * KAP_S) /* a task that ran for so long has recovered */
+#define RECOVERED_AFTER_NS (30 * KAP_S) /* a task that ran for so long has recovered */
 
 enum { CRASHES_WITH_STATE = 3 }; /* then it is started without its state, which may be what makes it fail */
 
-static int64_t pause_after(unsigned failures)
+static int64_t compute_pause(unsigned failures)
 {
     int64_t pause_ns = FIRST_PAUSE_NS;
     while (--failures > 0 && pause_ns < LONGEST_PAUSE_NS)
@@ -20,71 +20,71 @@ static int64_t pause_after(unsigned failures)
     return KAP_MIN(pause_ns, LONGEST_PAUSE_NS);
 }
 
-static bool has_settled(const struct kap_restart *r, int64_t now_ns)
+static bool has_recovered(const struct kap_restart *r, int64_t now_ns)
 {
-    return r->began_ns && now_ns - r->began_ns > SETTLED_NS;
+    return r->started_ns && now_ns - r->started_ns > RECOVERED_AFTER_NS;
 }
 
-void kap_tasks_starting(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_note_starting(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
-        e->restart.due_ns = e->restart.began_ns = 0;
+        e->restart.due_ns = e->restart.started_ns = 0;
         kap_task_entry_set_error(e, NULL);
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-void kap_tasks_began(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_note_started(struct kap_tasks *t, struct kap_str id)
 {
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e && e->restart.due_ns == 0) { /* else the first points have ended it already */
-        e->restart.began_ns = now_ns;
+        e->restart.started_ns = now_ns;
         kap_task_entry_set_error(e, NULL);
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-void kap_tasks_forgive(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_reset_failures(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->restart = (struct kap_restart){ 0 };
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error, bool executed)
+void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *error, bool executed)
 {
     int64_t pause_ns = 0;
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         struct kap_restart *r = &e->restart;
-        if (has_settled(r, now_ns))
+        if (has_recovered(r, now_ns))
             *r = (struct kap_restart){ 0 };
         r->failures++;
         r->crashes += executed;
-        r->without_state = executed && r->crashes == CRASHES_WITH_STATE;
-        pause_ns = pause_after(r->failures);
-        r->began_ns = 0;
+        r->should_drop_state = executed && r->crashes == CRASHES_WITH_STATE;
+        pause_ns = compute_pause(r->failures);
+        r->started_ns = 0;
         r->due_ns = now_ns + pause_ns;
         kap_task_entry_set_error(e, error);
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     if (!e)
         return;
     kap_log(KAP_LOG_WARN, "task_store", "a task that failed is started again after a pause", kap_kv_n("task", id),
             kap_kv_d("pause", pause_ns));
-    kap_timer_within(&t->applier, 0);
+    kap_timer_within(&t->apply_timer, 0);
 }
 
 /* The one that is due first; NULL: none is waiting. With the table's lock held. */
-static struct kap_task_entry *first_due(struct kap_tasks *t)
+static struct kap_task_entry *find_next_restart(struct kap_tasks *t)
 {
     struct kap_task_entry *first = NULL;
     size_t i = 0;
@@ -97,41 +97,41 @@ static struct kap_task_entry *first_due(struct kap_tasks *t)
     return first;
 }
 
-int64_t kap_tasks_next_restart(struct kap_tasks *t)
+int64_t kap_tasks_time_until_restart(struct kap_tasks *t)
 {
-    kap_lock(&t->lock);
-    const struct kap_task_entry *e = first_due(t);
+    kap_lock(&t->table_lock);
+    const struct kap_task_entry *e = find_next_restart(t);
     const int64_t left_ns = e ? e->restart.due_ns - kap_clock_mono(t->opt.clock) : INT64_MAX;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return KAP_MAX(left_ns, 0);
 }
 
-static void restart(struct kap_tasks *t, struct kap_definition *def, bool without_state)
+static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool without_state)
 {
-    const struct kap_running_task r = kap_tasks_running(t, def->id);
-    if (!t->started || !def->enabled || r.run_ns != def->run_ns || r.seeking || r.leaving ||
-        !kap_tasks_is_placed(t, def->id) || kap_tasks_is_aside(t, def->id) ||
-        kap_engine_executing(t->opt.engine, def->id))
+    const struct kap_running_task r = kap_tasks_get_running(t, def->id);
+    if (!t->is_started || !def->enabled || r.run_ns != def->run_ns || r.is_awaiting_state || r.is_leaving ||
+        !kap_tasks_is_placed(t, def->id) || kap_tasks_has_background_start(t, def->id) ||
+        kap_engine_is_executing(t->opt.engine, def->id))
         return;
     if (t->opt.source_stop)
         t->opt.source_stop(t->opt.source_ctx, def->id);
     if (without_state) {
         kap_log(KAP_LOG_WARN, "task_store", "the task has failed with its state each time and starts without it",
                 kap_kv_n("task", def->id));
-        kap_tasks_forget(t, def->id);
+        kap_tasks_remove_checkpoint(t, def->id);
     }
-    kap_tasks_seek(t, def);
+    kap_tasks_start_or_await_state(t, def);
 }
 
 /* Returns the value before. */
 static bool set_quarantined(struct kap_tasks *t, struct kap_str id, bool quarantined)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    const bool before = e && e->restart.quarantined;
+    const bool before = e && e->restart.is_quarantined;
     if (e)
-        e->restart.quarantined = quarantined;
-    kap_unlock(&t->lock);
+        e->restart.is_quarantined = quarantined;
+    kap_unlock(&t->table_lock);
     return before;
 }
 
@@ -145,12 +145,12 @@ bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
     return true;
 }
 
-void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def)
+void kap_tasks_apply_quarantine(struct kap_tasks *t, struct kap_definition *def)
 {
     if (!kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { def->id } })) {
         if (set_quarantined(t, def->id, false))
-            restart(t, def, false);
-    } else if (t->opt.engine && kap_engine_executing(t->opt.engine, def->id)) {
+            restart_task(t, def, false);
+    } else if (t->opt.engine && kap_engine_is_executing(t->opt.engine, def->id)) {
         if (t->opt.source_stop)
             t->opt.source_stop(t->opt.source_ctx, def->id);
         (void)kap_engine_stop(t->opt.engine, def->id, false, NULL);
@@ -158,20 +158,20 @@ void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def
     }
 }
 
-void kap_tasks_restart_due(struct kap_tasks *t)
+void kap_tasks_restart_next_due(struct kap_tasks *t)
 {
     struct kap_definition *def = NULL;
     bool without_state = false;
-    kap_lock(&t->lock);
-    struct kap_task_entry *e = first_due(t);
+    kap_lock(&t->table_lock);
+    struct kap_task_entry *e = find_next_restart(t);
     if (e && e->restart.due_ns <= kap_clock_mono(t->opt.clock)) {
         def = kap_definition_ref(e->def);
-        without_state = e->restart.without_state;
+        without_state = e->restart.should_drop_state;
         e->restart.due_ns = 0;
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     if (def)
-        restart(t, def, without_state);
+        restart_task(t, def, without_state);
     kap_definition_unref(def);
 }
 
@@ -184,14 +184,14 @@ void kap_tasks_each_failing(struct kap_tasks *t, void (*fn)(void *ctx, const str
 {
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
     size_t n;
-    struct kap_definition **v = kap_tasks_select(t, has_failures, &n);
+    struct kap_definition **v = kap_tasks_list_filtered(t, has_failures, &n);
     for (size_t i = 0; i < n; i++) {
-        KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
-        kap_lock(&t->lock);
+        KAP_AUTO_FREE char *error = kap_tasks_get_error(t, v[i]->id);
+        kap_lock(&t->table_lock);
         const struct kap_task_entry *e = kap_map_get(t->tasks, v[i]->id);
         const struct kap_restart r = e ? e->restart : (struct kap_restart){ 0 };
-        kap_unlock(&t->lock);
-        if (v[i]->enabled && r.failures && !has_settled(&r, now_ns))
+        kap_unlock(&t->table_lock);
+        if (v[i]->enabled && r.failures && !has_recovered(&r, now_ns))
             fn(ctx, &(struct kap_task_failing){ v[i]->id, error ? error : "", r.failures });
         kap_definition_unref(v[i]);
     }

@@ -12,7 +12,7 @@ void kap_tasks_find_rule_facts(struct kap_tasks *t, const struct kap_event *ev, 
     if (!def)
         return;
     struct kap_registry registry = *t->opt.registry;
-    registry.udf = kap_udf_unknown;
+    registry.udf = kap_udf_get_generic_type;
     const struct kap_tick_options options = {
         .registry = &registry, .type = def->type, .vars = &def->vars, .deadman = t->opt.deadman
     };

@@ -39,7 +39,7 @@ static const json_t *visit_value(struct reader *r, const json_t *value, const ch
 static void add_warning(const struct reader *r, const char *text, bool is_harmless)
 {
     struct kap_rule_file *f = r->file;
-    f->warnings = KAP_ARENA_ROOM(f->arena, f->warnings, f->nwarnings);
+    f->warnings = KAP_ARENA_GROW(f->arena, f->warnings, f->nwarnings);
     f->warnings[f->nwarnings++] = (struct kap_rule_warning){ r->line, text, is_harmless };
 }
 
@@ -202,7 +202,7 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
     KAP_AUTO_FREE char *sorted = json_dumps(labels, JSON_SORT_KEYS | JSON_COMPACT);
     const char *dot = strrchr(r->name, '.');
     const struct kap_str stem = kap_strn(r->name, dot ? (size_t)(dot - r->name) : strlen(r->name));
-    f->tasks = KAP_ARENA_ROOM(f->arena, f->tasks, f->ntasks);
+    f->tasks = KAP_ARENA_GROW(f->arena, f->tasks, f->ntasks);
     f->tasks[f->ntasks++] = (struct kap_rule_task){
         .id = kap_arena_printf(f->arena, "%s.%s", make_id_part(f->arena, stem, ID_PART_BYTES),
                                make_id_part(f->arena, alert, ID_PART_BYTES)),

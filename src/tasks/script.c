@@ -16,9 +16,9 @@ static void write_warning(void *ctx, int line, int character, const char *messag
     kap_json_str(ctx, kap_buf_str(&text));
 }
 
-enum kap_status kap_definition_graph(const struct kap_tasks *t, const struct kap_definition *def, bool is_template,
-                                     struct kap_graph **ret, struct kap_tick_vars *vars, struct kap_json *warnings,
-                                     struct kap_error *err)
+enum kap_status kap_definition_build_graph(const struct kap_tasks *t, const struct kap_definition *def,
+                                           bool is_template, struct kap_graph **ret, struct kap_tick_vars *vars,
+                                           struct kap_json *warnings, struct kap_error *err)
 {
     struct kap_tick_script *script;
     KAP_TRY(kap_tick_parse(def->script, &script, err));
@@ -42,7 +42,7 @@ enum kap_status kap_task_copy(struct kap_tasks *t, struct kap_str id, struct kap
     if (!def)
         return kap_fail(err, KAP_ENOTFOUND, "no task exists");
     struct kap_graph *graph;
-    const enum kap_status st = kap_definition_graph(t, def, false, &graph, NULL, NULL, err);
+    const enum kap_status st = kap_definition_build_graph(t, def, false, &graph, NULL, NULL, err);
     if (st != KAP_OK) {
         kap_definition_unref(def);
         return st;

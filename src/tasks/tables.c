@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 
-static struct kap_map *table(const struct kap_tasks *t, enum kap_definition_kind kind)
+static struct kap_map *get_table(const struct kap_tasks *t, enum kap_definition_kind kind)
 {
     return kind == KAP_DEFINITION_TASK ? t->tasks : t->templates;
 }
@@ -18,26 +18,26 @@ static void entry_free(struct kap_task_entry *e)
     kap_free(e);
 }
 
-void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def)
+void kap_tasks_table_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def)
 {
-    kap_lock(&t->lock);
-    struct kap_task_entry *e = kap_map_get(table(t, kind), def->id);
+    kap_lock(&t->table_lock);
+    struct kap_task_entry *e = kap_map_get(get_table(t, kind), def->id);
     if (e == NULL) {
         e = KAP_NEW(struct kap_task_entry);
-        kap_map_put(table(t, kind), def->id, e);
+        kap_map_put(get_table(t, kind), def->id, e);
     }
     kap_definition_unref(e->def);
     e->def = kap_definition_copy(def); /* smaller */
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     kap_definition_unref(def);
 }
 
 struct kap_definition *kap_tasks_get(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
 {
-    kap_lock(&t->lock);
-    const struct kap_task_entry *e = kap_map_get(table(t, kind), id);
+    kap_lock(&t->table_lock);
+    const struct kap_task_entry *e = kap_map_get(get_table(t, kind), id);
     struct kap_definition *def = e ? kap_definition_ref(e->def) : NULL;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return def;
 }
 
@@ -56,18 +56,18 @@ enum kap_status kap_tasks_store(struct kap_tasks *t, enum kap_definition_kind ki
         kap_definition_unref(def);
         return st;
     }
-    kap_tasks_put(t, kind, def);
+    kap_tasks_table_put(t, kind, def);
     return KAP_OK;
 }
 
-void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
+void kap_tasks_table_remove(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
 {
     struct kap_definition *def = kind == KAP_DEFINITION_TASK ? kap_tasks_get(t, kind, id) : NULL;
-    kap_lock(&t->lock);
-    entry_free(kap_map_del(table(t, kind), id));
-    kap_unlock(&t->lock);
-    if (def && t->opt.deleted)
-        t->opt.deleted(t->opt.placed_ctx, id, def->run_ns);
+    kap_lock(&t->table_lock);
+    entry_free(kap_map_del(get_table(t, kind), id));
+    kap_unlock(&t->table_lock);
+    if (def && t->opt.on_deleted)
+        t->opt.on_deleted(t->opt.cluster_ctx, id, def->run_ns);
     kap_definition_unref(def);
 }
 
@@ -75,11 +75,11 @@ enum kap_status kap_tasks_remove(struct kap_tasks *t, enum kap_definition_kind k
                                  struct kap_error *err)
 {
     KAP_TRY(kap_definitions_drop(t->opt.definitions, kind, id, err));
-    kap_tasks_drop(t, kind, id);
+    kap_tasks_table_remove(t, kind, id);
     return KAP_OK;
 }
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
     const struct kap_definition *const *x = a, *const *y = b;
     return kap_str_cmp((*x)->id, (*y)->id);
@@ -89,40 +89,40 @@ static struct kap_definition **list_definitions(struct kap_tasks *t, enum kap_de
                                                 struct kap_str pattern,
                                                 bool (*is_wanted)(const struct kap_task_entry *e), size_t *ret_n)
 {
-    kap_lock(&t->lock);
-    struct kap_definition **v = KAP_ARRAY(struct kap_definition *, kap_map_len(table(t, kind)) + 1);
+    kap_lock(&t->table_lock);
+    struct kap_definition **v = KAP_ARRAY(struct kap_definition *, kap_map_len(get_table(t, kind)) + 1);
     size_t n = 0, i = 0;
     struct kap_str id;
     void *value;
-    while (kap_map_next(table(t, kind), &i, &id, &value)) {
+    while (kap_map_next(get_table(t, kind), &i, &id, &value)) {
         const struct kap_task_entry *e = value;
         if ((!is_wanted || is_wanted(e)) && (pattern.n == 0 || kap_glob(pattern, id) == 1))
             v[n++] = kap_definition_ref(e->def);
     }
-    kap_unlock(&t->lock);
-    qsort(v, n, sizeof *v, by_id);
+    kap_unlock(&t->table_lock);
+    qsort(v, n, sizeof *v, compare_ids);
     *ret_n = n;
     return v;
 }
 
-struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
-                                        size_t *ret_n)
+struct kap_definition **kap_tasks_list_matching(struct kap_tasks *t, enum kap_definition_kind kind,
+                                                struct kap_str pattern, size_t *ret_n)
 {
     return list_definitions(t, kind, pattern, NULL, ret_n);
 }
 
-struct kap_definition **kap_tasks_select(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
-                                         size_t *ret_n)
+struct kap_definition **kap_tasks_list_filtered(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
+                                                size_t *ret_n)
 {
     return list_definitions(t, KAP_DEFINITION_TASK, KAP_STR(""), is_wanted, ret_n);
 }
 
-char *kap_tasks_error(struct kap_tasks *t, struct kap_str id)
+char *kap_tasks_get_error(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     char *error = e && e->error ? kap_strdup(e->error) : NULL;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return error;
 }
 
@@ -134,77 +134,79 @@ void kap_task_entry_set_error(struct kap_task_entry *e, const char *error)
 
 void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *error)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         kap_task_entry_set_error(e, error);
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph)
+void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t fingerprint)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
-        e->running = (struct kap_running_task){ .run_ns = run_ns, .graph = graph, .generation = ++t->generation };
-    kap_unlock(&t->lock);
+        e->running = (struct kap_running_task){ .run_ns = run_ns,
+                                                .fingerprint = fingerprint,
+                                                .generation = ++t->generation };
+    kap_unlock(&t->table_lock);
 }
 
-struct kap_running_task kap_tasks_running(struct kap_tasks *t, struct kap_str id)
+struct kap_running_task kap_tasks_get_running(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const struct kap_running_task r = e ? e->running : (struct kap_running_task){ 0 };
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return r;
 }
 
 void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->next_run_ns = run_ns;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id)
+int64_t kap_tasks_get_next_run(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const int64_t run_ns = e ? e->next_run_ns : 0;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return run_ns;
 }
 
-void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving)
+void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool is_awaiting_state, bool is_leaving)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
-        e->running.sought_ns = seeking ? e->running.run_ns : 0;
-        e->running.seeking = seeking;
-        e->running.leaving = leaving;
+        e->running.wait_run_ns = is_awaiting_state ? e->running.run_ns : 0;
+        e->running.is_awaiting_state = is_awaiting_state;
+        e->running.is_leaving = is_leaving;
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
-bool kap_tasks_change_sought(struct kap_tasks *t, const struct kap_definition *def)
+bool kap_tasks_update_waiting(struct kap_tasks *t, const struct kap_definition *def)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, def->id);
-    const bool seeks = e && e->running.seeking;
-    if (seeks)
+    const bool is_waiting = e && e->running.is_awaiting_state;
+    if (is_waiting)
         e->running.run_ns = def->run_ns;
-    kap_unlock(&t->lock);
-    return seeks;
+    kap_unlock(&t->table_lock);
+    return is_waiting;
 }
 
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     const bool exists = kap_map_get(t->tasks, id) != NULL;
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return exists;
 }
 
@@ -213,14 +215,14 @@ struct kap_task_counts kap_tasks_count(struct kap_tasks *t)
     struct kap_task_counts c = { .executing = t->opt.engine ? kap_engine_count(t->opt.engine) : 0 };
     size_t i = 0;
     void *value;
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     c.tasks = kap_map_len(t->tasks);
     while (kap_map_next(t->tasks, &i, NULL, &value)) {
         const struct kap_definition *def = ((const struct kap_task_entry *)value)->def;
         c.enabled += def->enabled;
         c.streams += def->enabled && def->type == KAP_TASK_STREAM;
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
     return c;
 }
 

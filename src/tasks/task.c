@@ -6,9 +6,9 @@
 static void free_all(struct kap_tasks *t)
 {
     kap_tasks_free_tables(t);
-    kap_map_free(t->save_due);
-    kap_mutex_destroy(&t->change);
-    kap_mutex_destroy(&t->lock);
+    kap_map_free(t->save_requests);
+    kap_mutex_destroy(&t->change_lock);
+    kap_mutex_destroy(&t->table_lock);
     kap_mutex_destroy(&t->queue_lock);
     kap_free(t);
 }
@@ -21,24 +21,24 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
         t->opt.clock = &kap_clock_system;
     t->tasks = kap_map_new();
     t->templates = kap_map_new();
-    t->save_due = kap_map_new();
+    t->save_requests = kap_map_new();
     t->queue_end = &t->queue;
-    t->starts = kap_starts_new();
-    t->fills = kap_backfills_new(t);
-    kap_mutex_init(&t->change, "tasks/task:change");
-    kap_mutex_init(&t->lock, "tasks/task");
+    t->starter_pool = kap_starter_pool_new();
+    t->backfills = kap_backfills_new(t);
+    kap_mutex_init(&t->change_lock, "tasks/task:change");
+    kap_mutex_init(&t->table_lock, "tasks/task");
     kap_mutex_init(&t->queue_lock, "tasks/task:queue");
     enum kap_status st = kap_tasks_register(t, err);
     if (st == KAP_OK)
-        st = kap_tasks_keep_start(t, err);
+        st = kap_tasks_init_checkpoints(t, err);
     if (st != KAP_OK) {
         kap_tasks_unregister(t);
-        kap_backfills_free(t->fills);
-        (void)kap_starts_free(t->starts);
+        kap_backfills_free(t->backfills);
+        (void)kap_starter_pool_free(t->starter_pool);
         free_all(t);
         return st;
     }
-    kap_timer_start(&t->applier, "definitions", kap_tasks_apply_changes, t, 0);
+    kap_timer_start(&t->apply_timer, "definitions", kap_tasks_apply_changes, t, 0);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, kap_tasks_on_failure, t);
     *ret = t;
@@ -53,15 +53,15 @@ const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
 static void refuse_new_work(struct kap_tasks *t)
 {
     kap_tasks_unregister(t);
-    t->ending = true;
-    kap_timer_stop(&t->saver);
+    t->is_shutting_down = true;
+    kap_timer_stop(&t->save_timer);
     kap_checkpoint_remove_spares(&t->spares);
 }
 
 void kap_tasks_end(struct kap_tasks *t)
 {
     refuse_new_work(t);
-    kap_tasks_catch_up(t);
+    kap_tasks_await_changes(t);
 }
 
 bool kap_tasks_free(struct kap_tasks *t)
@@ -72,51 +72,51 @@ bool kap_tasks_free(struct kap_tasks *t)
     kap_tasks_stop(t);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);
-    kap_timer_stop(&t->applier);
+    kap_timer_stop(&t->apply_timer);
     (void)kap_tasks_apply_changes(t);
-    kap_backfills_free(t->fills);
-    if (!kap_starts_free(t->starts))
+    kap_backfills_free(t->backfills);
+    if (!kap_starter_pool_free(t->starter_pool))
         return false;
     free_all(t);
     return true;
 }
 
-void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery)
+void kap_tasks_start_with_recovery(struct kap_tasks *t, struct kap_recovery *recovery)
 {
-    kap_lock(&t->change);
-    t->started = true;
-    t->restarts = true;
+    kap_lock(&t->change_lock);
+    t->is_started = true;
+    t->is_initial_start = true;
     t->recovery = recovery;
     kap_tasks_apply_placement(t);
-    t->restarts = false;
+    t->is_initial_start = false;
     t->recovery = NULL;
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
 }
 
 void kap_tasks_start(struct kap_tasks *t)
 {
-    kap_tasks_start_from(t, NULL);
+    kap_tasks_start_with_recovery(t, NULL);
 }
 
 bool kap_tasks_stop(struct kap_tasks *t)
 {
-    kap_lock(&t->change);
-    bool have_all_run = t->started;
-    t->started = false;
-    t->has_failed_to_keep = false;
+    kap_lock(&t->change_lock);
+    bool have_all_started = t->is_started;
+    t->is_started = false;
+    t->has_failed_to_save = false;
     if (t->opt.engine)
         kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
     size_t n;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
-        have_all_run &= !kap_tasks_running(t, v[i]->id).seeking;
-        if (kap_tasks_running(t, v[i]->id).run_ns != 0)
-            kap_tasks_pause(t, v[i]->id);
+        have_all_started &= !kap_tasks_get_running(t, v[i]->id).is_awaiting_state;
+        if (kap_tasks_get_running(t, v[i]->id).run_ns != 0)
+            kap_tasks_stop_saving(t, v[i]->id);
         kap_definition_unref(v[i]);
     }
     kap_free(v);
-    if (have_all_run && !t->has_failed_to_keep)
+    if (have_all_started && !t->has_failed_to_save)
         kap_tasks_remove_positions(t);
-    kap_unlock(&t->change);
-    return !t->has_failed_to_keep;
+    kap_unlock(&t->change_lock);
+    return !t->has_failed_to_save;
 }

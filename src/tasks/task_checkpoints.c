@@ -20,12 +20,12 @@
 #define GATHER_NS (100 * KAP_MS)     /* for other tasks that start */
 #define BUSY_PAUSE_NS (400 * KAP_MS) /* after a round with several tasks, so that more of them share the next sync */
 #define CROWDED_PAUSE_NS KAP_S       /* the same after a round with more than CROWDED_TASKS */
-enum { CROWDED_TASKS = 20, SAVED_TOGETHER = 512, SAVED_TOGETHER_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
+enum { CROWDED_TASKS = 20, MAX_BATCH_TASKS = 512, MAX_BATCH_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
 enum { SPARE_BYTES = 16 << 10 }; /* A larger file does not stay as a spare one. */
 
-static bool keeps(const struct kap_tasks *t)
+static bool are_checkpoints_enabled(const struct kap_tasks *t)
 {
-    return t->opt.checkpoints != NULL && t->opt.engine != NULL;
+    return t->opt.checkpoint_dir != NULL && t->opt.engine != NULL;
 }
 
 static void log_failure(const char *what, struct kap_str id, const struct kap_error *err)
@@ -51,12 +51,13 @@ uint64_t kap_definition_fingerprint(const struct kap_definition *def, const stru
     return kap_str_hash(kap_buf_str(&b));
 }
 
-void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed)
+void kap_tasks_load_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint, struct kap_buf *state,
+                               bool *changed)
 {
     struct kap_error err;
-    if (!keeps(t))
+    if (!are_checkpoints_enabled(t))
         return;
-    const enum kap_status st = kap_checkpoint_read(t->opt.checkpoints, id, graph, state, changed, &err);
+    const enum kap_status st = kap_checkpoint_read(t->opt.checkpoint_dir, id, fingerprint, state, changed, &err);
     if (st == KAP_OK && *changed)
         kap_log(KAP_LOG_INFO, "task_store", "task changed: unchanged nodes keep their state", kap_kv_n("task", id));
     if (st != KAP_OK && st != KAP_ENOTFOUND)
@@ -66,7 +67,7 @@ void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, st
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
 {
     int64_t position_ns;
-    if (!keeps(t) || !kap_checkpoint_position(t->opt.checkpoints, id, &position_ns))
+    if (!are_checkpoints_enabled(t) || !kap_checkpoint_position(t->opt.checkpoint_dir, id, &position_ns))
         return 0;
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool is_current = def && position_ns > (def->reloading ? def->last_enabled_ns : def->run_ns);
@@ -77,121 +78,122 @@ int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
 static bool is_stream_task(struct kap_tasks *t, struct kap_str id)
 {
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    const bool streams = def && def->type == KAP_TASK_STREAM;
+    const bool is_stream = def && def->type == KAP_TASK_STREAM;
     kap_definition_unref(def);
-    return streams;
+    return is_stream;
 }
 
 /* The task has a new checkpoint in each interval, also if its state is empty or unchanged. So a member that takes it over can tell from
  * the age of its copy whether it lacks points. */
 static bool is_always_saved(struct kap_tasks *t, struct kap_str id)
 {
-    return t->opt.keeps_copies && t->opt.keeps_copies(t->opt.placed_ctx) && is_stream_task(t, id);
+    return t->opt.keeps_copies && t->opt.keeps_copies(t->opt.cluster_ctx) && is_stream_task(t, id);
 }
 
-void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_remove_checkpoint(struct kap_tasks *t, struct kap_str id)
 {
-    if (keeps(t))
-        kap_checkpoint_remove(t->opt.checkpoints, id);
+    if (are_checkpoints_enabled(t))
+        kap_checkpoint_remove(t->opt.checkpoint_dir, id);
 }
 
 /* --- what runs, and what of it is on disk --- */
 
-bool kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns)
+bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint, struct kap_str state,
+                                int64_t position_ns)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    if (kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, &err) == KAP_OK &&
-        kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) == KAP_OK)
+    if (kap_checkpoint_write(t->opt.checkpoint_dir, id, fingerprint, state, position_ns, &temporary, &err) == KAP_OK &&
+        kap_checkpoint_commit(t->opt.checkpoint_dir, id, temporary, &err) == KAP_OK)
         return true;
     log_failure("task's state is not kept", id, &err);
-    t->has_failed_to_keep = true;
+    t->has_failed_to_save = true;
     return false;
 }
 
 /* A task that has failed keeps its latest checkpoint: the next start uses it. */
-void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_stop_saving(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    const struct kap_running_task r = kap_tasks_running(t, id);
+    const struct kap_running_task r = kap_tasks_get_running(t, id);
     struct kap_error err;
-    if (r.seeking || kap_tasks_is_aside(t, id)) { /* what is on disk is still all there is */
-        kap_tasks_halted(t, id);
+    if (r.is_awaiting_state || kap_tasks_has_background_start(t, id)) { /* what is on disk is still all there is */
+        kap_tasks_note_stopped(t, id);
         return;
     }
-    if (!keeps(t)) {
-        kap_tasks_halt(t, id, false);
+    if (!are_checkpoints_enabled(t)) {
+        kap_tasks_stop_discarding(t, id, false);
         return;
     }
     if (t->opt.source_stop)
         t->opt.source_stop(t->opt.source_ctx, id);
     int64_t position_ns = 0;
-    const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
+    const bool executed = kap_engine_stop_and_save(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
     if (executed && state.n == 0 && !is_always_saved(t, id))
-        kap_checkpoint_remove(t->opt.checkpoints, id);
+        kap_checkpoint_remove(t->opt.checkpoint_dir, id);
     else if (executed)
-        kap_tasks_keep(t, id, r.graph, kap_buf_str(&state), position_ns);
-    kap_tasks_halted(t, id);
+        kap_tasks_write_checkpoint(t, id, r.fingerprint, kap_buf_str(&state), position_ns);
+    kap_tasks_note_stopped(t, id);
 }
 
 /* --- every interval --- */
 
-struct writing {
+struct state_writer {
     struct kap_checkpoint_writer *w;
     struct kap_buf *copy; /* NULL: no copy is needed */
     size_t bytes;
     struct kap_error *err;
-    bool failed;
+    bool has_failed;
 };
 
 static bool write_part(void *ctx, struct kap_str bytes)
 {
-    struct writing *wr = ctx;
+    struct state_writer *wr = ctx;
     wr->bytes += bytes.n;
     if (wr->copy)
         kap_buf_add(wr->copy, bytes);
-    wr->failed = kap_checkpoint_add(wr->w, bytes, wr->err) != KAP_OK;
-    return !wr->failed;
+    wr->has_failed = kap_checkpoint_add(wr->w, bytes, wr->err) != KAP_OK;
+    return !wr->has_failed;
 }
 
 /* The checkpoints of other tasks do not wait for a busy UDF. Its own must follow, even if nothing changes. */
 static void postpone_saving(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->lock);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
-        e->running.saved_moves = 0;
-    kap_unlock(&t->lock);
+        e->running.saved_change_count = 0;
+    kap_unlock(&t->table_lock);
     kap_tasks_save_soon(t, id);
 }
 
 /* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more, or is saved later. */
-static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph,
+static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint,
                                    struct kap_checkpoint_spares *spares, char **temporary, struct kap_buf *copy,
                                    int64_t *ret_position_ns, struct kap_error *err)
 {
-    struct writing wr = { .copy = copy, .err = err };
-    struct kap_error gone;
-    KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, spares, &wr.w, err));
+    struct state_writer wr = { .copy = copy, .err = err };
+    struct kap_error ignored;
+    KAP_TRY(kap_checkpoint_begin(t->opt.checkpoint_dir, id, fingerprint, spares, &wr.w, err));
     const struct kap_save_sink sink = {
-        .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns, .is_impatient = !kap_stop_is_overdue()
+        .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns, .limits_udf_wait = !kap_stop_is_overdue()
     };
-    const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
+    const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &ignored);
     if (st == KAP_OK && (wr.bytes || is_always_saved(t, id)))
         return kap_checkpoint_end(wr.w, *ret_position_ns, temporary, err);
     kap_checkpoint_drop(wr.w);
     if (st == KAP_ETIMEOUT)
         postpone_saving(t, id);
-    if (wr.failed)
+    if (wr.has_failed)
         return KAP_EIO;
     return st == KAP_OK ? KAP_ENOTFOUND : KAP_ESTATE;
 }
 
-struct saving { /* a checkpoint that is written, and not committed */
+struct pending_checkpoint { /* a checkpoint that is written, and not committed */
     struct kap_str id;
     struct kap_running_task running;
-    uint64_t moves;
-    struct kap_log_mark mark;
+    uint64_t change_count;
+    struct kap_input_log_sample log_sample;
     enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
     char *temporary;
     bool is_copied; /* to other members, from `state` */
@@ -200,19 +202,22 @@ struct saving { /* a checkpoint that is written, and not committed */
 };
 
 /* The state is copied on the task's worker, part by part, and written here. False: the latest checkpoint stays. */
-static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_unchanged, struct saving *ret)
+static bool write_pending_checkpoint(struct kap_tasks *t, struct kap_str id, bool also_unchanged,
+                                     struct pending_checkpoint *ret)
 {
     struct kap_error err;
-    *ret = (struct saving){ .id = id, .running = kap_tasks_running(t, id) };
-    ret->moves = ret->running.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
-    if (ret->moves == 0 && ret->running.graph && kap_engine_executing(t->opt.engine, id)) /* It is behind. */
+    *ret = (struct pending_checkpoint){ .id = id, .running = kap_tasks_get_running(t, id) };
+    ret->change_count = ret->running.fingerprint == 0 ? 0 : kap_engine_task_change_count(t->opt.engine, id);
+    if (ret->change_count == 0 && ret->running.fingerprint &&
+        kap_engine_is_executing(t->opt.engine, id)) /* It is behind. */
         kap_tasks_save_soon(t, id);
-    if (ret->moves == 0 || (ret->moves == ret->running.saved_moves && !also_unchanged && !is_always_saved(t, id)))
+    if (ret->change_count == 0 ||
+        (ret->change_count == ret->running.saved_change_count && !also_unchanged && !is_always_saved(t, id)))
         return false;
-    ret->mark = kap_tasks_mark_log(t);
-    ret->is_copied = t->opt.saved && t->opt.keeps_copies(t->opt.placed_ctx);
-    ret->input_ns = ret->is_copied && is_stream_task(t, id) ? t->opt.position(t->opt.placed_ctx) : 0;
-    ret->status = write_state(t, id, ret->running.graph, &t->spares, &ret->temporary,
+    ret->log_sample = kap_tasks_sample_input_log(t);
+    ret->is_copied = t->opt.on_saved && t->opt.keeps_copies(t->opt.cluster_ctx);
+    ret->input_ns = ret->is_copied && is_stream_task(t, id) ? t->opt.get_position(t->opt.cluster_ctx) : 0;
+    ret->status = write_state(t, id, ret->running.fingerprint, &t->spares, &ret->temporary,
                               ret->is_copied ? &ret->state : NULL, &ret->position_ns, &err);
     if (ret->status == KAP_OK || ret->status == KAP_ENOTFOUND)
         return true;
@@ -223,73 +228,74 @@ static bool begin_saving(struct kap_tasks *t, struct kap_str id, bool also_uncha
     return false;
 }
 
-static void set_saved(struct kap_tasks *t, const struct saving *s)
+static void set_saved(struct kap_tasks *t, const struct pending_checkpoint *s)
 {
-    const uint64_t bytes = kap_checkpoint_bytes(t->opt.checkpoints, s->id);
-    kap_lock(&t->lock);
+    const uint64_t bytes = kap_checkpoint_bytes(t->opt.checkpoint_dir, s->id);
+    kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, s->id);
     if (e) {
-        e->running.saved_moves = s->moves;
+        e->running.saved_change_count = s->change_count;
         e->running.saved_bytes = bytes;
-        e->running.saved_at = s->mark;
+        e->running.log_at_save = s->log_sample;
     }
-    kap_unlock(&t->lock);
+    kap_unlock(&t->table_lock);
 }
 
 /* A task that was stopped meanwhile, or started anew, must not find the checkpoint. */
-static void commit(struct kap_tasks *t, const struct saving *s)
+static void commit_checkpoint(struct kap_tasks *t, const struct pending_checkpoint *s)
 {
     struct kap_error err;
     enum kap_status st = KAP_OK;
-    kap_lock(&t->change);
-    const bool same = kap_tasks_running(t, s->id).generation == s->running.generation;
+    kap_lock(&t->change_lock);
+    const bool is_same_start = kap_tasks_get_running(t, s->id).generation == s->running.generation;
     const bool was_small = s->running.saved_bytes > 0 && s->running.saved_bytes <= SPARE_BYTES;
-    if (same && s->status == KAP_OK && was_small)
-        st = kap_checkpoint_exchange(t->opt.checkpoints, s->id, s->temporary, &t->spares, &err);
-    else if (same && s->status == KAP_OK)
-        st = kap_checkpoint_rename(t->opt.checkpoints, s->id, s->temporary, &err);
-    else if (same)
-        kap_checkpoint_remove(t->opt.checkpoints, s->id);
+    if (is_same_start && s->status == KAP_OK && was_small)
+        st = kap_checkpoint_exchange(t->opt.checkpoint_dir, s->id, s->temporary, &t->spares, &err);
+    else if (is_same_start && s->status == KAP_OK)
+        st = kap_checkpoint_rename(t->opt.checkpoint_dir, s->id, s->temporary, &err);
+    else if (is_same_start)
+        kap_checkpoint_remove(t->opt.checkpoint_dir, s->id);
     else if (s->status == KAP_OK)
         kap_checkpoint_abandon(s->temporary);
-    if (same && st == KAP_OK)
+    if (is_same_start && st == KAP_OK)
         set_saved(t, s);
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     if (st != KAP_OK)
         log_failure("task's state is not kept", s->id, &err);
     else if (s->status == KAP_OK && s->is_copied)
-        t->opt.saved(t->opt.placed_ctx, &(struct kap_saved_task){ s->id, kap_buf_str(&s->state), s->running.run_ns,
-                                                                  s->running.graph, s->position_ns, s->input_ns });
+        t->opt.on_saved(t->opt.cluster_ctx,
+                        &(struct kap_saved_task){ s->id, kap_buf_str(&s->state), s->running.run_ns,
+                                                  s->running.fingerprint, s->position_ns, s->input_ns });
 }
 
-struct savings { /* they wait together for their outputs */
-    struct saving v[SAVED_TOGETHER];
+struct checkpoint_batch { /* they wait together for their outputs */
+    struct pending_checkpoint v[MAX_BATCH_TASKS];
     size_t n, bytes;
 };
 
-static enum kap_status sync_all(struct kap_tasks *t, const struct savings *all, struct kap_error *err)
+static enum kap_status sync_batch(struct kap_tasks *t, const struct checkpoint_batch *batch, struct kap_error *err)
 {
-    char *files[SAVED_TOGETHER] = { NULL };
+    char *files[MAX_BATCH_TASKS] = { NULL };
     size_t n = 0;
-    for (const struct saving *s = all->v; s < all->v + all->n; s++)
+    for (const struct pending_checkpoint *s = batch->v; s < batch->v + batch->n; s++)
         if (s->temporary)
             files[n++] = s->temporary;
-    t->has_unsynced_names |= n > 0;
-    if (n > 0 && t->opt.fill.log) /* After a power cut Kafka must not deliver again what a checkpoint contains. */
-        (void)kap_input_log_sync_bookmarks(t->opt.fill.log);
+    t->has_unsynced_renames |= n > 0;
+    if (n > 0 && t->opt.backfill.log) /* After a power cut Kafka must not deliver again what a checkpoint contains. */
+        (void)kap_input_log_sync_bookmarks(t->opt.backfill.log);
     return kap_checkpoint_sync(files, n, &t->spares, err);
 }
 
 /* After a crash no task makes the outputs for the points that its checkpoint contains, so they must be stored first. */
-static void commit_all(struct kap_tasks *t, struct savings *all)
+static void commit_batch(struct kap_tasks *t, struct checkpoint_batch *batch)
 {
     struct kap_error err;
-    const bool are_synced = sync_all(t, all, &err) == KAP_OK;
-    if (all->n > 0 && t->opt.store_outputs)
-        t->opt.store_outputs(t->opt.placed_ctx);
-    for (struct saving *s = all->v; s < all->v + all->n; s++) {
+    const bool are_synced = sync_batch(t, batch, &err) == KAP_OK;
+    if (batch->n > 0 && t->opt.store_outputs)
+        t->opt.store_outputs(t->opt.cluster_ctx);
+    for (struct pending_checkpoint *s = batch->v; s < batch->v + batch->n; s++) {
         if (are_synced || !s->temporary) {
-            commit(t, s);
+            commit_checkpoint(t, s);
         } else {
             log_failure("task's state is not kept", s->id, &err);
             kap_checkpoint_abandon(s->temporary);
@@ -297,50 +303,52 @@ static void commit_all(struct kap_tasks *t, struct savings *all)
         kap_buf_done(&s->state);
         kap_free(s->temporary);
     }
-    all->n = all->bytes = 0;
+    batch->n = batch->bytes = 0;
 }
 
 /* Without the change lock, which the thread that hangs may hold. */
-void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
+void kap_tasks_rescue_checkpoints(struct kap_tasks *t, unsigned worker)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     size_t n = 0;
-    const struct kap_str *ids = keeps(t) ? kap_engine_ids(t->opt.engine, arena, &n) : NULL;
+    const struct kap_str *ids = are_checkpoints_enabled(t) ? kap_engine_ids(t->opt.engine, arena, &n) : NULL;
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_FREE char *temporary = NULL;
         struct kap_error err;
         int64_t position_ns = 0;
-        if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker ||
+        if (kap_engine_get_worker_number(t->opt.engine, ids[i]) != (int)worker ||
             !kap_engine_await_task(t->opt.engine, ids[i], 0))
             continue;
-        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, NULL, &temporary, NULL,
-                                         &position_ns, &err);
+        enum kap_status st = write_state(t, ids[i], kap_tasks_get_running(t, ids[i]).fingerprint, NULL, &temporary,
+                                         NULL, &position_ns, &err);
         if (st == KAP_OK)
             st = kap_checkpoint_sync(&temporary, 1, NULL, &err);
         if (st == KAP_OK)
-            st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
+            st = kap_checkpoint_commit(t->opt.checkpoint_dir, ids[i], temporary, &err);
         if (st == KAP_ENOTFOUND)
-            kap_checkpoint_remove(t->opt.checkpoints, ids[i]);
+            kap_checkpoint_remove(t->opt.checkpoint_dir, ids[i]);
         else if (st != KAP_OK && st != KAP_ESTATE)
             log_failure("task's state is not kept", ids[i], &err);
     }
 }
 
-enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_task *task, struct kap_error *err)
+enum kap_status kap_tasks_store_checkpoint_copy(struct kap_tasks *t, const struct kap_saved_task *task,
+                                                struct kap_error *err)
 {
     const struct kap_str id = task->id;
     KAP_AUTO_FREE char *temporary = NULL;
-    if (!keeps(t))
+    if (!are_checkpoints_enabled(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
-    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, task->graph, task->state, task->position_ns, &temporary, err));
-    kap_lock(&t->change);
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoint_dir, id, task->fingerprint, task->state, task->position_ns,
+                                 &temporary, err));
+    kap_lock(&t->change_lock);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    const bool wanted = def && def->enabled && def->run_ns == task->run_ns && kap_tasks_running(t, id).run_ns == 0;
-    enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoints, id, temporary, err)
+    const bool wanted = def && def->enabled && def->run_ns == task->run_ns && kap_tasks_get_running(t, id).run_ns == 0;
+    enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoint_dir, id, temporary, err)
                                 : kap_fail(err, KAP_ESTATE, "the task runs here, or is not enabled in that form");
     if (!wanted)
         kap_checkpoint_abandon(temporary);
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     kap_definition_unref(def);
     return st;
 }
@@ -348,35 +356,35 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, const struct kap_saved_
 /* A task with a large state and frequent queries must not keep the disk busy. The first checkpoint after a start does not wait. */
 void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id)
 {
-    const int64_t pause_ns = kap_tasks_running(t, id).saved_moves
-                                 ? t->rests_until_ns - kap_clock_mono(&kap_clock_system)
+    const int64_t pause_ns = kap_tasks_get_running(t, id).saved_change_count
+                                 ? t->save_pause_until_ns - kap_clock_mono(&kap_clock_system)
                                  : 0;
     if (t->opt.checkpoint_interval_ns <= 0)
         return;
-    kap_lock(&t->lock);
-    (void)kap_map_put(t->save_due, id, t);
-    kap_unlock(&t->lock);
-    kap_timer_within(&t->saver, KAP_MAX(GATHER_NS, pause_ns));
+    kap_lock(&t->table_lock);
+    (void)kap_map_put(t->save_requests, id, t);
+    kap_unlock(&t->table_lock);
+    kap_timer_within(&t->save_timer, KAP_MAX(GATHER_NS, pause_ns));
 }
 
 void kap_tasks_save_again(struct kap_tasks *t)
 {
-    t->saves_again = true;
-    kap_timer_within(&t->saver, GATHER_NS);
+    t->is_extra_round_due = true;
+    kap_timer_within(&t->save_timer, GATHER_NS);
 }
 
-static void add_saving(struct kap_tasks *t, struct savings *all, struct kap_str id, bool also_unchanged)
+static void add_to_batch(struct kap_tasks *t, struct checkpoint_batch *batch, struct kap_str id, bool also_unchanged)
 {
-    if (begin_saving(t, id, also_unchanged, &all->v[all->n]))
-        all->bytes += all->v[all->n++].state.n;
-    if (all->n == SAVED_TOGETHER || all->bytes >= SAVED_TOGETHER_BYTES)
-        commit_all(t, all);
+    if (write_pending_checkpoint(t, id, also_unchanged, &batch->v[batch->n]))
+        batch->bytes += batch->v[batch->n++].state.n;
+    if (batch->n == MAX_BATCH_TASKS || batch->bytes >= MAX_BATCH_BYTES)
+        commit_batch(t, batch);
 }
 
 static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
 {
     size_t n;
-    KAP_AUTO_FREE struct kap_definition **defs = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    KAP_AUTO_FREE struct kap_definition **defs = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     struct kap_round_task *v = KAP_ARRAY(struct kap_round_task, n + 1);
     *ret_n = 0;
     for (size_t i = 0; i < n; i++) {
@@ -385,9 +393,9 @@ static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
             continue;
         }
         struct kap_round_task *task = &v[(*ret_n)++];
-        *task = (struct kap_round_task){ defs[i], kap_tasks_running(t, defs[i]->id) };
+        *task = (struct kap_round_task){ defs[i], kap_tasks_get_running(t, defs[i]->id) };
         task->position_ns = kap_engine_task_position(t->opt.engine, defs[i]->id);
-        task->moves = kap_engine_task_moves(t->opt.engine, defs[i]->id);
+        task->change_count = kap_engine_task_change_count(t->opt.engine, defs[i]->id);
     }
     return v;
 }
@@ -396,18 +404,18 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
 {
     size_t n;
     KAP_AUTO_FREE struct kap_round_task *v = list_enabled(t, &n);
-    KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
-    kap_tasks_check_log_reach(t, v, n);
+    KAP_AUTO_FREE struct checkpoint_batch *batch = KAP_NEW(struct checkpoint_batch);
+    kap_tasks_check_log_coverage(t, v, n);
     if (!also_unchanged)
         kap_tasks_postpone_large(t, v, n);
-    for (size_t i = 0; i < n && !t->ending; i++)
+    for (size_t i = 0; i < n && !t->is_shutting_down; i++)
         if (!v[i].is_postponed)
-            add_saving(t, all, v[i].def->id, also_unchanged);
-    commit_all(t, all);
+            add_to_batch(t, batch, v[i].def->id, also_unchanged);
+    commit_batch(t, batch);
     kap_checkpoint_remove_spares(&t->spares);
-    if (t->has_unsynced_names)
-        t->has_unsynced_names = kap_folder_sync(t->opt.checkpoints, NULL) != KAP_OK;
-    if (!t->has_unsynced_names && !t->ending)
+    if (t->has_unsynced_renames)
+        t->has_unsynced_renames = kap_folder_sync(t->opt.checkpoint_dir, NULL) != KAP_OK;
+    if (!t->has_unsynced_renames && !t->is_shutting_down)
         kap_tasks_store_positions(t, v, n);
     for (size_t i = 0; i < n; i++)
         kap_definition_unref(v[i].def);
@@ -417,39 +425,39 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
 static void save_requested(struct kap_tasks *t)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    KAP_AUTO_FREE struct savings *all = KAP_NEW(struct savings);
+    KAP_AUTO_FREE struct checkpoint_batch *batch = KAP_NEW(struct checkpoint_batch);
     struct kap_str id;
     void *unused;
-    kap_lock(&t->lock);
-    struct kap_map *due = t->save_due;
-    t->save_due = kap_map_new();
-    kap_unlock(&t->lock);
+    kap_lock(&t->table_lock);
+    struct kap_map *due = t->save_requests;
+    t->save_requests = kap_map_new();
+    kap_unlock(&t->table_lock);
     const int64_t least_pause_ns = kap_map_len(due) > CROWDED_TASKS            ? CROWDED_PAUSE_NS
                                    : kap_map_len(due) > KAP_CHECKPOINT_FEW / 2 ? BUSY_PAUSE_NS
                                                                                : 0;
-    t->rests_until_ns = began_ns + KAP_MAX(t->pause_ns, least_pause_ns); /* for requests during this round */
-    for (size_t i = 0; !t->ending && kap_map_next(due, &i, &id, &unused);)
-        add_saving(t, all, id, false);
-    commit_all(t, all);
+    t->save_pause_until_ns = began_ns + KAP_MAX(t->save_pause_ns, least_pause_ns); /* for requests during this round */
+    for (size_t i = 0; !t->is_shutting_down && kap_map_next(due, &i, &id, &unused);)
+        add_to_batch(t, batch, id, false);
+    commit_batch(t, batch);
     kap_map_free(due);
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    t->pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
-    t->rests_until_ns = now_ns + KAP_MAX(t->pause_ns, least_pause_ns);
+    t->save_pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
+    t->save_pause_until_ns = now_ns + KAP_MAX(t->save_pause_ns, least_pause_ns);
 }
 
-static int64_t save_due(void *ctx)
+static int64_t on_save_timer(void *ctx)
 {
     struct kap_tasks *t = ctx;
-    const bool is_periodic = kap_clock_mono(&kap_clock_system) >= t->save_at_ns;
-    const bool saves_again = atomic_exchange(&t->saves_again, false);
+    const bool is_periodic = kap_clock_mono(&kap_clock_system) >= t->next_round_ns;
+    const bool is_extra_round = atomic_exchange(&t->is_extra_round_due, false);
     save_requested(t);
-    if (is_periodic || saves_again)
-        save_all(t, saves_again);
+    if (is_periodic || is_extra_round)
+        save_all(t, is_extra_round);
     if (is_periodic) {
         kap_tasks_expire_parked(t);
-        t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+        t->next_round_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
     }
-    return t->save_at_ns - kap_clock_mono(&kap_clock_system);
+    return t->next_round_ns - kap_clock_mono(&kap_clock_system);
 }
 
 static bool is_enabled(void *ctx, struct kap_str id)
@@ -460,16 +468,16 @@ static bool is_enabled(void *ctx, struct kap_str id)
     return enabled;
 }
 
-enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
+enum kap_status kap_tasks_init_checkpoints(struct kap_tasks *t, struct kap_error *err)
 {
-    if (!keeps(t))
+    if (!are_checkpoints_enabled(t))
         return KAP_OK;
-    KAP_TRY(kap_checkpoint_open(t->opt.checkpoints, err));
-    kap_checkpoint_sweep(t->opt.checkpoints, is_enabled, t);
+    KAP_TRY(kap_checkpoint_open(t->opt.checkpoint_dir, err));
+    kap_checkpoint_sweep(t->opt.checkpoint_dir, is_enabled, t);
     kap_tasks_load_positions(t);
     if (t->opt.checkpoint_interval_ns <= 0)
         return KAP_OK;
-    t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
-    kap_timer_start(&t->saver, "checkpoints", save_due, t, t->opt.checkpoint_interval_ns);
+    t->next_round_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    kap_timer_start(&t->save_timer, "checkpoints", on_save_timer, t, t->opt.checkpoint_interval_ns);
     return KAP_OK;
 }

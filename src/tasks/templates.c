@@ -4,11 +4,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
-                              struct kap_buf *out, struct kap_error *err)
+static enum kap_status create_template(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
+                                       struct kap_buf *out, struct kap_error *err)
 {
     struct kap_definition *def;
-    KAP_TRY(kap_definition_begin(t, KAP_DEFINITION_TEMPLATE, rq, &def, err));
+    KAP_TRY(kap_definition_new_for_request(t, KAP_DEFINITION_TEMPLATE, rq, &def, err));
     def->script = kap_arena_str(def->arena, rq->script);
     struct kap_tick_script *script;
     enum kap_status st = kap_script_parse(def->script, &script, err);
@@ -30,12 +30,12 @@ enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, st
                                     struct kap_buf *out, struct kap_error *err)
 {
     const struct kap_task_author author = { .access = access };
-    return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create, out, err);
+    return kap_tasks_handle_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create_template, out, err);
 }
 
 /* Gives a task the script of its template, and reloads it when it is enabled. */
-static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definition *task,
-                                   const struct kap_definition *tmpl, struct kap_error *err)
+static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct kap_definition *task,
+                                              const struct kap_definition *tmpl, struct kap_error *err)
 {
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(tmpl->script, &script, err));
@@ -59,16 +59,16 @@ static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definit
 }
 
 /* All tasks of a template, or none: when one fails, those changed so far go back to the old script. */
-static enum kap_status reload_all(struct kap_tasks *t, const struct kap_definition *old,
-                                  const struct kap_definition *tmpl, struct kap_error *err)
+static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct kap_definition *old,
+                                               const struct kap_definition *tmpl, struct kap_error *err)
 {
     size_t n, done = 0;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     enum kap_status st = KAP_OK;
     for (; done < n && st == KAP_OK; done++) {
         if (!kap_str_eq(v[done]->template_id, old->id))
             continue;
-        st = reload_from(t, v[done], tmpl, err);
+        st = apply_template_to_task(t, v[done], tmpl, err);
         if (st != KAP_OK) {
             kap_wrap(err, "error reloading associated task %.*s", KAP_STR_ARG(v[done]->id));
             st = KAP_EINTERNAL;
@@ -76,7 +76,7 @@ static enum kap_status reload_all(struct kap_tasks *t, const struct kap_definiti
     }
     for (size_t i = 0; st != KAP_OK && i < done; i++) {
         struct kap_error again;
-        if (kap_str_eq(v[i]->template_id, old->id) && reload_from(t, v[i], old, &again) != KAP_OK)
+        if (kap_str_eq(v[i]->template_id, old->id) && apply_template_to_task(t, v[i], old, &again) != KAP_OK)
             kap_log(KAP_LOG_ERROR, "task_store", "error rolling back associated task", kap_kv_n("task", v[i]->id),
                     kap_kv_s("err", again.msg));
     }
@@ -92,10 +92,10 @@ static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definit
 {
     size_t n;
     struct kap_error lost;
-    if (rq->script.n == 0 || kap_definition_keep_dbrps(old, rq, &lost) == KAP_OK)
+    if (rq->script.n == 0 || kap_definition_check_dbrps_kept(old, rq, &lost) == KAP_OK)
         return KAP_OK;
     enum kap_status st = KAP_OK;
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id))
             st = kap_fail(err, KAP_EINTERNAL, "error reloading associated task %.*s: task does contain any dbrps",
@@ -107,24 +107,24 @@ static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definit
 }
 
 /* The tasks of the template are checked too, because the new script may use one of their vars as a path. */
-static enum kap_status check_host(struct kap_tasks *t, const struct kap_definition *old,
-                                  const struct kap_definition *tmpl, const struct kap_graph *graph,
-                                  struct kap_host_access access, struct kap_error *err)
+static enum kap_status check_host_access(struct kap_tasks *t, const struct kap_definition *old,
+                                         const struct kap_definition *tmpl, const struct kap_graph *graph,
+                                         struct kap_host_access access, struct kap_error *err)
 {
     size_t n;
     enum kap_status st = kap_host_check_graph(access, graph, err);
-    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id)) {
             struct kap_definition *def = kap_definition_copy(v[i]);
-            struct kap_graph *of_task = NULL;
+            struct kap_graph *task_graph = NULL;
             struct kap_error unusable; /* such a task cannot run, and its next change is checked */
             def->script = kap_arena_str(def->arena, tmpl->script);
             def->type = tmpl->type;
-            if (kap_definition_graph(t, def, false, &of_task, NULL, NULL, &unusable) == KAP_OK &&
-                kap_host_check_graph(access, of_task, err) != KAP_OK)
+            if (kap_definition_build_graph(t, def, false, &task_graph, NULL, NULL, &unusable) == KAP_OK &&
+                kap_host_check_graph(access, task_graph, err) != KAP_OK)
                 st = kap_wrap(err, "task %.*s", KAP_STR_ARG(def->id));
-            kap_graph_unref(of_task);
+            kap_graph_unref(task_graph);
             kap_definition_unref(def);
         }
         kap_definition_unref(v[i]);
@@ -133,8 +133,8 @@ static enum kap_status check_host(struct kap_tasks *t, const struct kap_definiti
     return st;
 }
 
-static enum kap_status put_template(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
-                                    struct kap_error *err)
+static enum kap_status store_updated_template(struct kap_tasks *t, const struct kap_definition *old,
+                                              struct kap_definition *def, struct kap_error *err)
 {
     const bool renamed = !kap_str_eq(old->id, def->id);
     struct kap_definition *other = renamed ? kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, def->id) : NULL;
@@ -146,8 +146,8 @@ static enum kap_status put_template(struct kap_tasks *t, const struct kap_defini
     return renamed ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, old->id, err) : KAP_OK;
 }
 
-static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
-                              struct kap_buf *out, struct kap_error *err)
+static enum kap_status update_template(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
+                                       struct kap_buf *out, struct kap_error *err)
 {
     struct kap_definition *def = kap_definition_copy(old);
     struct kap_graph *graph = NULL;
@@ -158,22 +158,22 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
     if (rq->type != KAP_TASK_INVALID)
         def->type = rq->type;
     enum kap_status st = kap_definition_check_id("template", def->id, err);
-    if (st == KAP_OK && kap_definition_graph(t, def, true, &graph, NULL, NULL, err) != KAP_OK) {
+    if (st == KAP_OK && kap_definition_build_graph(t, def, true, &graph, NULL, NULL, err) != KAP_OK) {
         kap_wrap(err, "invalid TICKscript");
         st = KAP_EINVAL;
     }
     if (st == KAP_OK && (rq->access.right != KAP_HOST_EXEC || rq->access.find_guarded_config) &&
         !kap_str_eq(old->script, def->script))
-        st = check_host(t, old, def, graph, rq->access, err);
+        st = check_host_access(t, old, def, graph, rq->access, err);
     kap_graph_unref(graph);
     if (st == KAP_OK)
         st = check_dbrps(t, old, rq, err);
     if (st == KAP_OK) {
         def->modified_ns = kap_clock_wall(t->opt.clock);
-        st = put_template(t, old, def, err);
+        st = store_updated_template(t, old, def, err);
     }
     if (st == KAP_OK)
-        st = reload_all(t, old, def, err);
+        st = apply_template_to_tasks(t, old, def, err);
     if (st == KAP_OK)
         st = kap_definition_show(t, KAP_DEFINITION_TEMPLATE, def, &(struct kap_task_view){ 0 }, out, err);
     kap_definition_unref(def);
@@ -183,7 +183,7 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
 enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
                                        struct kap_str body, struct kap_buf *out, struct kap_error *err)
 {
-    return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, &id, body, author, update, out, err);
+    return kap_tasks_handle_request(t, KAP_DEFINITION_TEMPLATE, &id, body, author, update_template, out, err);
 }
 
 enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
@@ -192,6 +192,6 @@ enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, stru
     struct kap_definition *old = kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, id);
     const enum kap_status st = old ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, id, err) : KAP_OK;
     kap_definition_unref(old);
-    kap_unlock(&t->change);
+    kap_unlock(&t->change_lock);
     return st;
 }

@@ -19,14 +19,14 @@
 #include <zlib.h>
 
 #define FORMAT "1 "
-enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, PACKED_BYTES = 128 << 10 };
+enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, COMPRESSED_BYTES = 128 << 10 };
 
 /* --- the packed text --- */
 
 /* False: it is of a later format, or damaged. */
-static bool unpack(struct kap_str stored, json_t **ret)
+static bool decode_versions(struct kap_str stored, json_t **ret)
 {
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    KAP_AUTO_BUF struct kap_buf compressed = { 0 };
     const size_t head = strlen(FORMAT);
     *ret = NULL;
     if (stored.n == 0)
@@ -37,10 +37,10 @@ static bool unpack(struct kap_str stored, json_t **ret)
     uLongf size = strtoul(stored.p + head, &end, 10);
     if (*end != ' ' || size == 0 || size > ARRAY_BYTES)
         return false;
-    if (!kap_base64_decode(&packed, kap_strn(end + 1, stored.n - (size_t)(end + 1 - stored.p))))
+    if (!kap_base64_decode(&compressed, kap_strn(end + 1, stored.n - (size_t)(end + 1 - stored.p))))
         return false;
     KAP_AUTO_FREE char *text = kap_alloc(size);
-    if (uncompress((Bytef *)text, &size, (const Bytef *)packed.p, packed.n) == Z_OK)
+    if (uncompress((Bytef *)text, &size, (const Bytef *)compressed.p, compressed.n) == Z_OK)
         *ret = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
     if (json_is_array(*ret))
         return true;
@@ -49,29 +49,30 @@ static bool unpack(struct kap_str stored, json_t **ret)
 }
 
 /* False: it is too large. */
-static bool pack(const json_t *versions, struct kap_buf *to)
+static bool encode_versions(const json_t *versions, struct kap_buf *to)
 {
     KAP_AUTO_FREE char *text = json_dumps(versions, JSON_COMPACT);
     const size_t n = text ? strlen(text) : 0;
     if (n == 0 || n > ARRAY_BYTES)
         return false;
     uLongf size = compressBound(n);
-    KAP_AUTO_FREE char *packed = kap_alloc(size);
-    if (compress2((Bytef *)packed, &size, (const Bytef *)text, n, Z_BEST_COMPRESSION) != Z_OK || size > PACKED_BYTES)
+    KAP_AUTO_FREE char *compressed = kap_alloc(size);
+    if (compress2((Bytef *)compressed, &size, (const Bytef *)text, n, Z_BEST_COMPRESSION) != Z_OK ||
+        size > COMPRESSED_BYTES)
         return false;
     kap_buf_reset(to);
     kap_buf_addf(to, FORMAT "%zu ", n);
-    kap_base64(to, kap_strn(packed, size));
+    kap_base64(to, kap_strn(compressed, size));
     return true;
 }
 
 /* As many of the latest ones as there is room for. */
-static void keep(struct kap_definition *def, json_t *versions)
+static void set_versions(struct kap_definition *def, json_t *versions)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     while (json_array_size(versions) > KAP_VERSIONS_MAX)
         json_array_remove(versions, 0);
-    while (json_array_size(versions) && !pack(versions, &text))
+    while (json_array_size(versions) && !encode_versions(versions, &text))
         for (size_t i = (json_array_size(versions) + 3) / 4; i > 0; i--)
             json_array_remove(versions, 0);
     def->versions = kap_arena_str(def->arena, kap_buf_str(&text));
@@ -79,7 +80,7 @@ static void keep(struct kap_definition *def, json_t *versions)
 
 /* --- single versions --- */
 
-static json_t *rule_of(const struct kap_definition *def)
+static json_t *make_rule(const struct kap_definition *def)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -90,7 +91,7 @@ static json_t *rule_of(const struct kap_definition *def)
     return kap_json_tree_done(&j);
 }
 
-static json_t *latest(const json_t *versions)
+static json_t *get_latest(const json_t *versions)
 {
     const size_t n = json_array_size(versions);
     return n ? json_array_get(versions, n - 1) : NULL;
@@ -104,10 +105,11 @@ static void set_text(json_t *version, const char *name, struct kap_str text, siz
 }
 
 /* Adds the rule unless it is the latest one. `rq`: whose change it is; NULL: nobody knows. */
-static bool add(json_t *versions, const struct kap_definition *def, int64_t time_ns, const struct kap_task_request *rq)
+static bool add_version(json_t *versions, const struct kap_definition *def, int64_t time_ns,
+                        const struct kap_task_request *rq)
 {
-    const json_t *last = latest(versions);
-    json_t *rule = rule_of(def);
+    const json_t *last = get_latest(versions);
+    json_t *rule = make_rule(def);
     if (json_equal(json_object_get(last, "rule"), rule)) {
         json_decref(rule);
         return false;
@@ -127,12 +129,12 @@ static bool add(json_t *versions, const struct kap_definition *def, int64_t time
 
 void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const struct kap_definition *old)
 {
-    json_t *versions = NULL, *now = rule_of(def), *before = old ? rule_of(old) : NULL;
-    if (!json_equal(now, before) && unpack(def->versions, &versions)) {
+    json_t *versions = NULL, *now = make_rule(def), *before = old ? make_rule(old) : NULL;
+    if (!json_equal(now, before) && decode_versions(def->versions, &versions)) {
         if (old) /* it may be older than the versions, or the change of a member that has none */
-            add(versions, old, old->modified_ns, NULL);
-        if (add(versions, def, kap_clock_wall(t->opt.clock), t->request))
-            keep(def, versions);
+            add_version(versions, old, old->modified_ns, NULL);
+        if (add_version(versions, def, kap_clock_wall(t->opt.clock), t->request))
+            set_versions(def, versions);
     }
     json_decref(now);
     json_decref(before);
@@ -140,18 +142,18 @@ void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const 
 }
 
 /* All of them, with the present rule as the last one. Owned. */
-static json_t *versions_of(const struct kap_definition *def)
+static json_t *load_versions(const struct kap_definition *def)
 {
     json_t *versions;
-    if (!unpack(def->versions, &versions))
+    if (!decode_versions(def->versions, &versions))
         versions = json_array();
-    add(versions, def, def->modified_ns, NULL);
+    add_version(versions, def, def->modified_ns, NULL);
     return versions;
 }
 
 /* --- two members changed the task at the same time --- */
 
-static bool contains(const json_t *versions, const json_t *version)
+static bool contains_version(const json_t *versions, const json_t *version)
 {
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *v = json_array_get(versions, i);
@@ -163,7 +165,7 @@ static bool contains(const json_t *versions, const json_t *version)
 }
 
 /* Before the present rule, in the order of their times. */
-static void insert(json_t *versions, json_t *version)
+static void insert_version(json_t *versions, json_t *version)
 {
     size_t at = json_array_size(versions) - 1;
     while (at > 0 && kap_json_get_int(json_array_get(versions, at - 1), "time") > kap_json_get_int(version, "time"))
@@ -171,7 +173,7 @@ static void insert(json_t *versions, json_t *version)
     json_array_insert_new(versions, at, json_deep_copy(version));
 }
 
-static void number(json_t *versions)
+static void renumber_versions(json_t *versions)
 {
     int64_t last = 0;
     for (size_t i = 0; i < json_array_size(versions); i++) {
@@ -186,26 +188,26 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
     json_t *theirs, *ours = NULL;
     bool merged = false;
     if (def->created_ns != mine->created_ns || kap_str_eq(def->versions, mine->versions) ||
-        !unpack(def->versions, &theirs))
+        !decode_versions(def->versions, &theirs))
         return false;
-    if (unpack(mine->versions, &ours) && json_array_size(theirs) == 0) {
+    if (decode_versions(mine->versions, &ours) && json_array_size(theirs) == 0) {
         merged = json_array_size(ours) > 0;
         json_array_extend(theirs, ours);
-        add(theirs, def, def->modified_ns, NULL);
+        add_version(theirs, def, def->modified_ns, NULL);
     } else {
         const json_t *first = json_array_get(theirs, 0);
         const int64_t dropped_ns = kap_json_get_int(first, "version") > 1 ? kap_json_get_int(first, "time") : INT64_MIN;
         for (size_t i = 0; i < json_array_size(ours); i++) {
             json_t *version = json_array_get(ours, i);
-            if (kap_json_get_int(version, "time") <= dropped_ns || contains(theirs, version))
+            if (kap_json_get_int(version, "time") <= dropped_ns || contains_version(theirs, version))
                 continue;
-            insert(theirs, version);
+            insert_version(theirs, version);
             merged = true;
         }
     }
     if (merged) {
-        number(theirs);
-        keep(def, theirs);
+        renumber_versions(theirs);
+        set_versions(def, theirs);
     }
     json_decref(theirs);
     json_decref(ours);
@@ -215,7 +217,7 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
 /* --- what requests ask for --- */
 
 /* As the API shows it: {"version": 7, "time": "..", "user": .., "note": .., "type": ..}; `whole`: with the rule. */
-static json_t *shown(const json_t *version, bool whole)
+static json_t *format_version(const json_t *version, bool with_rule)
 {
     static const char *const texts[] = { "user", "program", "note" };
     json_t *to = json_object();
@@ -228,18 +230,18 @@ static json_t *shown(const json_t *version, bool whole)
         json_t *text = json_object_get(version, texts[i]);
         json_object_set_new(to, texts[i], text ? json_incref(text) : json_string(""));
     }
-    if (whole)
+    if (with_rule)
         json_object_update(to, (json_t *)(uintptr_t)rule);
     return to;
 }
 
-static void put_json(const json_t *answer, struct kap_buf *out)
+static void put_json(const json_t *response, struct kap_buf *out)
 {
-    KAP_AUTO_FREE char *text = json_dumps(answer, JSON_INDENT(4));
+    KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(out, text ? text : "{}");
 }
 
-static json_t *find(const json_t *versions, int64_t number)
+static json_t *find_version(const json_t *versions, int64_t number)
 {
     for (size_t i = json_array_size(versions); i-- > 0;)
         if (kap_json_get_int(json_array_get(versions, i), "version") == number)
@@ -252,22 +254,22 @@ enum kap_status kap_versions_check(const struct kap_definition *old, const struc
 {
     if (rq->if_version == 0)
         return KAP_OK;
-    json_t *versions = versions_of(old);
-    const json_t *last = latest(versions);
+    json_t *versions = load_versions(old);
+    const json_t *last = get_latest(versions);
     const int64_t number = kap_json_get_int(last, "version");
     enum kap_status st = KAP_OK;
     if (number != rq->if_version) {
         st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile: it has version %lld, not %lld",
                       (long long)number, (long long)rq->if_version);
-        json_t *answer = json_pack("{s:s, s:o}", "error", err->msg, "newer", shown(last, true));
-        put_json(answer, out);
-        json_decref(answer);
+        json_t *response = json_pack("{s:s, s:o}", "error", err->msg, "newer", format_version(last, true));
+        put_json(response, out);
+        json_decref(response);
     }
     json_decref(versions);
     return st;
 }
 
-static enum kap_status no_version(int64_t number, struct kap_error *err)
+static enum kap_status fail_no_version(int64_t number, struct kap_error *err)
 {
     return kap_fail(err, KAP_ENOTFOUND, "the task has no version %lld, or it is not stored any more",
                     (long long)number);
@@ -275,13 +277,13 @@ static enum kap_status no_version(int64_t number, struct kap_error *err)
 
 enum kap_status kap_versions_restore(struct kap_definition *def, int64_t number, struct kap_error *err)
 {
-    json_t *versions = versions_of(def);
-    const json_t *rule = json_object_get(find(versions, number), "rule");
+    json_t *versions = load_versions(def);
+    const json_t *rule = json_object_get(find_version(versions, number), "rule");
     KAP_AUTO_FREE char *text = rule ? json_dumps(rule, JSON_COMPACT) : NULL;
     struct kap_definition *earlier = NULL;
     json_decref(versions);
     if (!text)
-        return no_version(number, err);
+        return fail_no_version(number, err);
     KAP_TRY(kap_definition_decode(def->id, kap_str(text), &earlier, err));
     def->script = kap_arena_str(def->arena, earlier->script);
     def->template_id = kap_arena_str(def->arena, earlier->template_id);
@@ -300,20 +302,20 @@ enum kap_status kap_task_versions(struct kap_tasks *t, struct kap_str id, int64_
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     if (!def)
         return kap_fail(err, KAP_ENOTFOUND, "no task exists");
-    json_t *versions = versions_of(def), *answer = NULL;
+    json_t *versions = load_versions(def), *response = NULL;
     if (number) {
-        const json_t *one = find(versions, number);
-        answer = one ? shown(one, true) : NULL;
+        const json_t *one = find_version(versions, number);
+        response = one ? format_version(one, true) : NULL;
     } else {
         json_t *list = json_array();
         for (size_t i = json_array_size(versions); i-- > 0;)
-            json_array_append_new(list, shown(json_array_get(versions, i), false));
-        answer = json_pack("{s:o, s:s*}", "versions", list, "file", def->file.n ? def->file.p : NULL);
+            json_array_append_new(list, format_version(json_array_get(versions, i), false));
+        response = json_pack("{s:o, s:s*}", "versions", list, "file", def->file.n ? def->file.p : NULL);
     }
-    if (answer)
-        put_json(answer, out);
-    json_decref(answer);
+    if (response)
+        put_json(response, out);
+    json_decref(response);
     json_decref(versions);
     kap_definition_unref(def);
-    return answer ? KAP_OK : no_version(number, err);
+    return response ? KAP_OK : fail_no_version(number, err);
 }

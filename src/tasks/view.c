@@ -11,55 +11,55 @@
 
 #define NEVER "0001-01-01T00:00:00Z" /* a time that was not */
 
-struct viewed { /* one definition, and what is worked out for it at most once */
+struct shown_definition { /* one definition, and what is worked out for it at most once */
     struct kap_tasks *tasks;
     enum kap_definition_kind kind;
     struct kap_definition *def;
     const struct kap_task_view *view;
-    bool executing, in_list;
-    bool wants_graph;              /* it takes most of the time */
-    struct kap_graph *graph;       /* evaluated; NULL: it cannot be, `problem` says why */
+    bool is_executing, is_in_list;
+    bool needs_graph;              /* it takes most of the time */
+    struct kap_graph *graph;       /* evaluated; NULL: it cannot be, `graph_error` says why */
     struct kap_tick_vars declared; /* templates */
-    struct kap_error problem;
+    struct kap_error graph_error;
     struct kap_buf warnings;     /* JSON array of strings; lists do not show them */
     struct kap_task_stats stats; /* when executing */
-    struct kap_graph *running;
+    struct kap_graph *running_graph;
     char *error; /* of running */
 };
 
-static void look(struct viewed *v)
+static void load_details(struct shown_definition *v)
 {
     const bool is_template = v->kind == KAP_DEFINITION_TEMPLATE;
     struct kap_json warnings;
     kap_json_init(&warnings, &v->warnings, false);
     kap_json_array(&warnings);
-    v->problem.msg[0] = '\0';
-    if (v->wants_graph &&
-        kap_definition_graph(v->tasks, v->def, is_template, &v->graph, is_template ? &v->declared : NULL,
-                             v->view->warnings && !v->in_list ? &warnings : NULL, &v->problem) != KAP_OK)
+    v->graph_error.msg[0] = '\0';
+    if (v->needs_graph &&
+        kap_definition_build_graph(v->tasks, v->def, is_template, &v->graph, is_template ? &v->declared : NULL,
+                                   v->view->warnings && !v->is_in_list ? &warnings : NULL, &v->graph_error) != KAP_OK)
         v->graph = NULL;
     kap_json_array_end(&warnings);
     struct kap_engine *engine = v->tasks->opt.engine;
     if (is_template)
         return;
     if (v->view->run_graph) {
-        v->executing = true;
+        v->is_executing = true;
         v->stats = *v->view->run_stats;
-        v->running = v->view->run_graph;
+        v->running_graph = v->view->run_graph;
         return;
     }
-    v->executing = engine && kap_engine_executing(engine, v->def->id) &&
-                   kap_engine_task_stats(engine, v->def->id, &v->stats, &v->running, NULL) == KAP_OK;
-    v->error = kap_tasks_error(v->tasks, v->def->id);
+    v->is_executing = engine && kap_engine_is_executing(engine, v->def->id) &&
+                      kap_engine_task_stats(engine, v->def->id, &v->stats, &v->running_graph, NULL) == KAP_OK;
+    v->error = kap_tasks_get_error(v->tasks, v->def->id);
 }
 
-static void look_away(struct viewed *v)
+static void release_details(struct shown_definition *v)
 {
     kap_graph_unref(v->graph);
     kap_tick_vars_done(&v->declared);
-    if (v->running && v->running != v->view->run_graph) {
+    if (v->running_graph && v->running_graph != v->view->run_graph) {
         kap_task_stats_done(&v->stats);
-        kap_graph_unref(v->running);
+        kap_graph_unref(v->running_graph);
     }
     kap_buf_done(&v->warnings);
     kap_free(v->error);
@@ -70,17 +70,17 @@ static void look_away(struct viewed *v)
 struct counter {
     const char *name;
     int64_t value;
-    bool duration;
+    bool is_duration;
 };
 
-static int by_name(const void *a, const void *b)
+static int compare_counter_names(const void *a, const void *b)
 {
     const struct counter *x = a, *y = b;
     return strcmp(x->name, y->name);
 }
 
 /* The numbers of nodes have gaps, those of the statistics have none. */
-static const struct kap_node_stats *stats_of(const struct viewed *v, const struct kap_graph_node *n)
+static const struct kap_node_stats *find_node_stats(const struct shown_definition *v, const struct kap_graph_node *n)
 {
     for (size_t i = 0; i < v->stats.n; i++)
         if (v->stats.nodes[i].node->id == n->id)
@@ -88,11 +88,11 @@ static const struct kap_node_stats *stats_of(const struct viewed *v, const struc
     return NULL;
 }
 
-static void dot_node(void *ctx, const struct kap_graph_node *n,
-                     void (*each)(void *to, const char *name, const char *value), void *to)
+static void list_node_counters(void *ctx, const struct kap_graph_node *n,
+                               void (*each)(void *to, const char *name, const char *value), void *to)
 {
-    const struct viewed *v = ctx;
-    const struct kap_node_stats *st = stats_of(v, n);
+    const struct shown_definition *v = ctx;
+    const struct kap_node_stats *st = find_node_stats(v, n);
     if (!st)
         return;
     struct counter *counters = KAP_ARRAY(struct counter, st->ncounters + 3);
@@ -102,10 +102,10 @@ static void dot_node(void *ctx, const struct kap_graph_node *n,
     counters[count++] = (struct counter){ "working_cardinality", st->working_cardinality, false };
     for (size_t i = 0; i < st->ncounters; i++)
         counters[count++] = (struct counter){ st->counter_names[i], st->counters[i], false };
-    qsort(counters, count, sizeof *counters, by_name);
+    qsort(counters, count, sizeof *counters, compare_counter_names);
     for (size_t i = 0; i < count; i++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        if (counters[i].duration)
+        if (counters[i].is_duration)
             kap_duration_format_go(&text, counters[i].value);
         else
             kap_number_i64(&text, counters[i].value);
@@ -114,16 +114,16 @@ static void dot_node(void *ctx, const struct kap_graph_node *n,
     kap_free(counters);
 }
 
-static int64_t dot_edge(void *ctx, const struct kap_graph_node *from, size_t child)
+static int64_t get_edge_count(void *ctx, const struct kap_graph_node *from, size_t child)
 {
-    const struct viewed *v = ctx;
-    const struct kap_node_stats *st = stats_of(v, from);
+    const struct shown_definition *v = ctx;
+    const struct kap_node_stats *st = find_node_stats(v, from);
     return st && child < st->nedges ? st->edges[child].processed : 0;
 }
 
 /* --- members --- */
 
-static void write_link(struct kap_json *j, const struct viewed *v)
+static void write_link(struct kap_json *j, const struct shown_definition *v)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     kap_buf_addf(&href, "/kapacitor/v1/%s/", v->kind == KAP_DEFINITION_TASK ? "tasks" : "templates");
@@ -134,7 +134,7 @@ static void write_link(struct kap_json *j, const struct viewed *v)
     kap_json_object_end(j);
 }
 
-static void write_dbrps(struct kap_json *j, const struct viewed *v)
+static void write_dbrps(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_array(j);
     for (size_t i = 0; i < v->def->ndbrps; i++) {
@@ -146,7 +146,7 @@ static void write_dbrps(struct kap_json *j, const struct viewed *v)
     kap_json_array_end(j);
 }
 
-static void write_script(struct kap_json *j, const struct viewed *v)
+static void write_script(struct kap_json *j, const struct shown_definition *v)
 {
     struct kap_tick_script *script;
     if (v->view->raw_script || kap_tick_parse(v->def->script, &script, NULL) != KAP_OK) {
@@ -159,28 +159,29 @@ static void write_script(struct kap_json *j, const struct viewed *v)
     kap_json_str(j, kap_buf_str(&text));
 }
 
-static void write_dot(struct kap_json *j, const struct viewed *v)
+static void write_dot(struct kap_json *j, const struct shown_definition *v)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    const struct kap_dot_stats stats = {
-        .ctx = (void *)(uintptr_t)v, .throughput = v->stats.throughput, .node = dot_node, .edge = dot_edge
-    };
-    if (v->running)
-        kap_graph_dot_running(v->running, v->def->id, &stats, v->view->dot_labels, &text);
+    const struct kap_dot_stats stats = { .ctx = (void *)(uintptr_t)v,
+                                         .throughput = v->stats.throughput,
+                                         .node = list_node_counters,
+                                         .edge = get_edge_count };
+    if (v->running_graph)
+        kap_graph_dot_running(v->running_graph, v->def->id, &stats, v->view->dot_labels, &text);
     else if (v->graph)
         kap_graph_dot(v->graph, v->def->id, &text);
-    else if (v->in_list) {
+    else if (v->is_in_list) {
         kap_json_null(j);
         return;
     }
     kap_json_str(j, kap_buf_str(&text));
 }
 
-static void write_stats(struct kap_json *j, const struct viewed *v)
+static void write_stats(struct kap_json *j, const struct shown_definition *v)
 {
-    if (v->running) {
+    if (v->running_graph) {
         kap_task_stats_json(&v->stats, j);
-    } else if (v->in_list) {
+    } else if (v->is_in_list) {
         kap_json_null(j);
     } else {
         kap_json_object(j);
@@ -189,29 +190,32 @@ static void write_stats(struct kap_json *j, const struct viewed *v)
 }
 
 /* Not in the reference, so shown to those who ask. */
-static void write_cost(struct kap_json *j, const struct viewed *v)
+static void write_cost(struct kap_json *j, const struct shown_definition *v)
 {
-    if (v->running)
+    if (v->running_graph)
         kap_task_cost_json(&v->stats, j);
     else
         kap_json_null(j);
 }
 
-static void write_activity(struct kap_json *j, const struct viewed *v)
+static void write_activity(struct kap_json *j, const struct shown_definition *v)
 {
-    const struct kap_task_cluster_facts *known = v->view->known ? v->view->known(v->view->known_ctx, v->def->id) : NULL;
+    const struct kap_task_cluster_facts *facts = v->view->find_cluster_facts
+                                                     ? v->view->find_cluster_facts(v->view->cluster_facts_ctx,
+                                                                                   v->def->id)
+                                                     : NULL;
     struct kap_task_activity activity;
-    if (v->running) {
-        kap_task_activity_of(&v->stats, &activity);
-        kap_task_activity_json(&activity, known, j);
-    } else if (known && known->elsewhere) {
-        kap_task_activity_json(&known->activity, known, j);
+    if (v->running_graph) {
+        kap_task_summarize_activity(&v->stats, &activity);
+        kap_task_activity_json(&activity, facts, j);
+    } else if (facts && facts->runs_elsewhere) {
+        kap_task_activity_json(&facts->activity, facts, j);
     } else {
         kap_json_null(j);
     }
 }
 
-static void write_vars(struct kap_json *j, const struct viewed *v)
+static void write_vars(struct kap_json *j, const struct shown_definition *v)
 {
     if (v->kind == KAP_DEFINITION_TEMPLATE)
         kap_tick_vars_json(j, &v->declared, true);
@@ -220,10 +224,10 @@ static void write_vars(struct kap_json *j, const struct viewed *v)
 }
 
 /* The error of a definition that no longer evaluates; else the error that stopped the task, if any. */
-static void write_error(struct kap_json *j, const struct viewed *v)
+static void write_error(struct kap_json *j, const struct shown_definition *v)
 {
-    if (v->graph == NULL && !v->in_list)
-        kap_json_cstr(j, v->problem.msg);
+    if (v->graph == NULL && !v->is_in_list)
+        kap_json_cstr(j, v->graph_error.msg);
     else
         kap_json_cstr(j, v->error ? v->error : "");
 }
@@ -236,53 +240,53 @@ static void write_time(struct kap_json *j, int64_t ns)
         kap_json_time(j, ns);
 }
 
-static void write_id(struct kap_json *j, const struct viewed *v)
+static void write_id(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_str(j, v->def->id);
 }
-static void write_template_id(struct kap_json *j, const struct viewed *v)
+static void write_template_id(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_str(j, v->def->template_id);
 }
-static void write_file(struct kap_json *j, const struct viewed *v)
+static void write_file(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_str(j, v->def->file);
 }
-static void write_status(struct kap_json *j, const struct viewed *v)
+static void write_status(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_cstr(j, v->def->enabled ? "enabled" : "disabled");
 }
-static int by_text(const void *key, const void *at)
+static int compare_strs(const void *key, const void *at)
 {
     return kap_str_cmp(*(const struct kap_str *)key, *(const struct kap_str *)at);
 }
 
-static void write_executing(struct kap_json *j, const struct viewed *v)
+static void write_executing(struct kap_json *j, const struct shown_definition *v)
 {
     const struct kap_task_view *view = v->view;
-    kap_json_bool(j, v->executing || (view->nelsewhere > 0 && bsearch(&v->def->id, view->elsewhere, view->nelsewhere,
-                                                                      sizeof *view->elsewhere, by_text)));
+    kap_json_bool(j, v->is_executing || (view->nelsewhere > 0 && bsearch(&v->def->id, view->elsewhere, view->nelsewhere,
+                                                                         sizeof *view->elsewhere, compare_strs)));
 }
-static void write_created(struct kap_json *j, const struct viewed *v)
+static void write_created(struct kap_json *j, const struct shown_definition *v)
 {
     write_time(j, v->def->created_ns);
 }
-static void write_modified(struct kap_json *j, const struct viewed *v)
+static void write_modified(struct kap_json *j, const struct shown_definition *v)
 {
     write_time(j, v->def->modified_ns);
 }
-static void write_last_enabled(struct kap_json *j, const struct viewed *v)
+static void write_last_enabled(struct kap_json *j, const struct shown_definition *v)
 {
     write_time(j, v->def->last_enabled_ns);
 }
-static void write_type(struct kap_json *j, const struct viewed *v)
+static void write_type(struct kap_json *j, const struct shown_definition *v)
 {
     kap_json_cstr(j, v->def->type == KAP_TASK_BATCH ? "batch" : "stream");
 }
 
 static const struct field {
     const char *name;
-    void (*write)(struct kap_json *j, const struct viewed *v);
+    void (*write)(struct kap_json *j, const struct shown_definition *v);
     bool of_task, of_template;
     bool on_request;
 } fields[] = {
@@ -307,7 +311,7 @@ static const struct field {
     { "last-enabled", write_last_enabled, true, false },
 };
 
-static bool belongs(const struct field *f, enum kap_definition_kind kind)
+static bool kind_has_field(const struct field *f, enum kap_definition_kind kind)
 {
     return kind == KAP_DEFINITION_TASK ? f->of_task : f->of_template;
 }
@@ -317,13 +321,13 @@ static bool belongs(const struct field *f, enum kap_definition_kind kind)
 enum kap_status kap_definition_show(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def,
                                     const struct kap_task_view *view, struct kap_buf *out, struct kap_error *err)
 {
-    struct viewed v = { .tasks = t, .kind = kind, .def = def, .view = view, .wants_graph = true };
-    look(&v);
+    struct shown_definition v = { .tasks = t, .kind = kind, .def = def, .view = view, .needs_graph = true };
+    load_details(&v);
     struct kap_json j;
     kap_json_init(&j, out, true);
     kap_json_object(&j);
     for (size_t i = 0; i < KAP_COUNT(fields); i++) {
-        if (!belongs(&fields[i], kind) || (fields[i].on_request && !view->cost))
+        if (!kind_has_field(&fields[i], kind) || (fields[i].on_request && !view->cost))
             continue;
         kap_json_key(&j, fields[i].name);
         fields[i].write(&j, &v);
@@ -333,12 +337,12 @@ enum kap_status kap_definition_show(struct kap_tasks *t, enum kap_definition_kin
         kap_json_raw(&j, kap_buf_str(&v.warnings));
     }
     kap_json_object_end(&j);
-    look_away(&v);
+    release_details(&v);
     return KAP_OK;
 }
 
-static enum kap_status show(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id,
-                            const struct kap_task_view *view, struct kap_buf *out, struct kap_error *err)
+static enum kap_status show_by_id(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id,
+                                  const struct kap_task_view *view, struct kap_buf *out, struct kap_error *err)
 {
     struct kap_definition *def = kap_tasks_get(t, kind, id);
     if (def == NULL)
@@ -351,36 +355,37 @@ static enum kap_status show(struct kap_tasks *t, enum kap_definition_kind kind, 
 enum kap_status kap_task_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,
                               struct kap_buf *out, struct kap_error *err)
 {
-    return show(t, KAP_DEFINITION_TASK, id, view, out, err);
+    return show_by_id(t, KAP_DEFINITION_TASK, id, view, out, err);
 }
 
 enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,
                                   struct kap_buf *out, struct kap_error *err)
 {
-    return show(t, KAP_DEFINITION_TEMPLATE, id, view, out, err);
+    return show_by_id(t, KAP_DEFINITION_TEMPLATE, id, view, out, err);
 }
 
 /* --- many: the members of each in byte order, as Go prints a map --- */
 
-static int by_field_name(const void *a, const void *b)
+static int compare_field_names(const void *a, const void *b)
 {
     const struct field *const *x = a, *const *y = b;
     return strcmp((*x)->name, (*y)->name);
 }
 
 /* The members wanted, without doubles; `ret` has room for all. */
-static enum kap_status choose(enum kap_definition_kind kind, const struct kap_task_view *view, const struct field **ret,
-                              size_t *ret_n, struct kap_error *err)
+static enum kap_status choose_fields(enum kap_definition_kind kind, const struct kap_task_view *view,
+                                     const struct field **ret, size_t *ret_n, struct kap_error *err)
 {
     bool wanted[KAP_COUNT(fields)] = { false };
     for (size_t i = 0; i < KAP_COUNT(fields); i++) {
-        const bool by_default = belongs(&fields[i], kind) && !fields[i].on_request &&
+        const bool by_default = kind_has_field(&fields[i], kind) && !fields[i].on_request &&
                                 !(kind == KAP_DEFINITION_TEMPLATE && strcmp(fields[i].name, "vars") == 0);
         wanted[i] = view->nfields == 0 ? by_default : i < 2;
     }
     for (size_t k = 0; k < view->nfields; k++) {
         size_t i = 0;
-        while (i < KAP_COUNT(fields) && !(kap_str_is(view->fields[k], fields[i].name) && belongs(&fields[i], kind)))
+        while (i < KAP_COUNT(fields) &&
+               !(kap_str_is(view->fields[k], fields[i].name) && kind_has_field(&fields[i], kind)))
             i++;
         if (i == KAP_COUNT(fields)) {
             KAP_AUTO_BUF struct kap_buf quoted = { 0 };
@@ -394,14 +399,14 @@ static enum kap_status choose(enum kap_definition_kind kind, const struct kap_ta
         if (wanted[i])
             ret[n++] = &fields[i];
     }
-    qsort(ret, n, sizeof *ret, by_field_name);
+    qsort(ret, n, sizeof *ret, compare_field_names);
     *ret_n = n;
     return KAP_OK;
 }
 
-static void list_one(struct kap_json *j, struct viewed *v, const struct field *const *chosen, size_t n)
+static void write_list_item(struct kap_json *j, struct shown_definition *v, const struct field *const *chosen, size_t n)
 {
-    look(v);
+    load_details(v);
     kap_json_object(j);
     for (size_t i = 0; i < n; i++) {
         if (chosen[i]->write == write_template_id && v->def->template_id.n == 0)
@@ -410,11 +415,11 @@ static void list_one(struct kap_json *j, struct viewed *v, const struct field *c
         chosen[i]->write(j, v);
     }
     kap_json_object_end(j);
-    look_away(v);
+    release_details(v);
 }
 
 /* Errors of scripts are not shown in lists. */
-static bool wants_graph(enum kap_definition_kind kind, const struct field *const *chosen, size_t n)
+static bool list_needs_graph(enum kap_definition_kind kind, const struct field *const *chosen, size_t n)
 {
     bool wants = kind == KAP_DEFINITION_TEMPLATE;
     for (size_t i = 0; i < n; i++)
@@ -422,28 +427,29 @@ static bool wants_graph(enum kap_definition_kind kind, const struct field *const
     return wants;
 }
 
-static enum kap_status list(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_task_view *view,
-                            struct kap_buf *out, struct kap_error *err)
+static enum kap_status write_list(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_task_view *view,
+                                  struct kap_buf *out, struct kap_error *err)
 {
     size_t n, nchosen = 0;
-    struct kap_definition **v = kap_tasks_match(t, kind, view->pattern, &n);
+    struct kap_definition **v = kap_tasks_list_matching(t, kind, view->pattern, &n);
     const size_t first = view->offset < 0 ? 0 : KAP_MIN((size_t)view->offset, n);
     const size_t last = view->limit < 0 || (size_t)view->limit > n - first ? n : first + (size_t)view->limit;
     const struct field *chosen[KAP_COUNT(fields)];
     /* an unknown field is only found out where there is something to show, as in the reference */
-    enum kap_status st = first < last ? choose(kind, view, chosen, &nchosen, err) : KAP_OK;
+    enum kap_status st = first < last ? choose_fields(kind, view, chosen, &nchosen, err) : KAP_OK;
     if (st == KAP_OK) {
         struct kap_json j;
-        const bool graph = wants_graph(kind, chosen, nchosen);
+        const bool graph = list_needs_graph(kind, chosen, nchosen);
         kap_json_init(&j, out, true);
         kap_json_object(&j);
         kap_json_key(&j, kind == KAP_DEFINITION_TASK ? "tasks" : "templates");
         kap_json_array(&j);
         for (size_t i = first; i < last; i++)
-            list_one(&j,
-                     &(struct viewed){
-                         .tasks = t, .kind = kind, .def = v[i], .view = view, .in_list = true, .wants_graph = graph },
-                     chosen, nchosen);
+            write_list_item(
+                &j,
+                &(struct shown_definition){
+                    .tasks = t, .kind = kind, .def = v[i], .view = view, .is_in_list = true, .needs_graph = graph },
+                chosen, nchosen);
         kap_json_array_end(&j);
         kap_json_object_end(&j);
     }
@@ -461,9 +467,9 @@ static bool has_error(const struct kap_task_entry *e)
 void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx)
 {
     size_t n;
-    struct kap_definition **v = kap_tasks_select(t, has_error, &n);
+    struct kap_definition **v = kap_tasks_list_filtered(t, has_error, &n);
     for (size_t i = 0; i < n; i++) {
-        KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
+        KAP_AUTO_FREE char *error = kap_tasks_get_error(t, v[i]->id);
         if (v[i]->enabled && error && error[0])
             fn(ctx, v[i]->id, error);
         kap_definition_unref(v[i]);
@@ -474,11 +480,11 @@ void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap
 enum kap_status kap_task_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
                               struct kap_error *err)
 {
-    return list(t, KAP_DEFINITION_TASK, view, out, err);
+    return write_list(t, KAP_DEFINITION_TASK, view, out, err);
 }
 
 enum kap_status kap_template_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
                                   struct kap_error *err)
 {
-    return list(t, KAP_DEFINITION_TEMPLATE, view, out, err);
+    return write_list(t, KAP_DEFINITION_TEMPLATE, view, out, err);
 }

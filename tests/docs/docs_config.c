@@ -62,7 +62,7 @@ static void *new_element(const struct kap_section *s)
 
 static void put_header(struct kap_buf *b, const struct kap_section *s)
 {
-    kap_buf_addf(b, s->keyed ? "[%s.NAME]" : s->many ? "[[%s]]" : "[%s]", s->name);
+    kap_buf_addf(b, s->is_keyed ? "[%s.NAME]" : s->is_repeatable ? "[[%s]]" : "[%s]", s->name);
 }
 
 /* --- the page --- */
@@ -97,7 +97,7 @@ static void put_page_section(struct kap_buf *b, const struct kap_section *s)
     kap_buf_addf(b, "\n\n%s", s->doc);
     if (s->page)
         kap_buf_addf(b, " See [%s](../%s).", s->page, s->page);
-    kap_buf_adds(b, s->overridable ? " (at run time)" : "");
+    kap_buf_adds(b, s->is_overridable ? " (at run time)" : "");
     kap_buf_adds(b, "\n\n| key | default | |\n|---|---|---|\n");
     for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
         if (p->option)
@@ -194,8 +194,8 @@ static void put_handler(struct kap_buf *page, struct kap_buf *sample, const stru
                                    .size = t->config_size,
                                    .init = t->config_init,
                                    .props = t->config_props,
-                                   .many = t->config_many,
-                                   .overridable = true };
+                                   .is_repeatable = t->config_many,
+                                   .is_overridable = true };
     put_section(page, sample, &s);
 }
 

@@ -145,8 +145,8 @@ static void put_page(const struct kap_handler_type *t)
     kap_buf_addf(&b, "# %s\n\n%s\n", t->kind, t->doc);
     if (t->method)
         kap_buf_addf(&b, "\n```\n.%s%s\n```\n", t->method, t->signature ? t->signature : "()");
-    if (t->gone)
-        kap_buf_addf(&b, "\nOf this service there is no more: %s.\n", t->gone);
+    if (t->discontinued_warning)
+        kap_buf_addf(&b, "\nOf this service there is no more: %s.\n", t->discontinued_warning);
     put_options(&b, t);
     put_config(&b, t);
     put_answers(&b, t);

@@ -36,7 +36,7 @@ static int strength(enum kap_op op)
 static void put_operands(struct kap_buf *b, enum kap_op op, enum kap_type ret)
 {
     size_t n;
-    const struct kap_operator_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_operator_rules(&n);
     const char *between = "";
     for (size_t i = 0; i < n; i++) {
         if (rules[i].op != op || rules[i].ret != ret)
@@ -50,7 +50,7 @@ static void put_operands(struct kap_buf *b, enum kap_op op, enum kap_type ret)
 static bool gives(enum kap_op op, enum kap_type ret)
 {
     size_t n;
-    const struct kap_operator_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_operator_rules(&n);
     for (size_t i = 0; i < n; i++)
         if (rules[i].op == op && rules[i].ret == ret)
             return true;

@@ -191,7 +191,7 @@ static enum kap_status feed_lines(struct kap_runner *rig, struct kap_str *rest, 
                                                              : "queryFlux1";
     KAP_TRY(kap_runner_write_batch(rig, query, name, time_ns, tags, lines.p ? lines.p : "", err));
     if (kap_runner_node(rig, "rule2")) /* Each batch is a whole response. */
-        kap_runner_answered(rig, query, time_ns);
+        kap_runner_end_response(rig, query, time_ns);
     return KAP_OK;
 }
 

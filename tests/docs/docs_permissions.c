@@ -65,8 +65,8 @@ static void put_routes(struct kap_buf *b)
     struct rows all = { 0 };
     const struct kap_api api = { 0 };
     struct kap_httpd *server = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
-    kap_api_routes(server, &api);
-    kap_console_routes(server, &api);
+    kap_api_add_routes(server, &api);
+    kap_console_add_routes(server, &api);
     kap_httpd_each_route(server, note_route, &all);
     kap_httpd_free(server);
     if (all.n)
@@ -151,7 +151,7 @@ static void put_descriptors(struct kap_buf *b, const struct kap_config *config)
             kap_buf_addf(b, "| handler | `%s` | `url` | `config_api` |\n", (*t)->kind);
         put_props(b, &hidden, "handler", (*t)->kind, (*t)->props);
     }
-    for (size_t i = 0; (s = kap_config_overridable(config, i)); i++)
+    for (size_t i = 0; (s = kap_config_overridable_at(config, i)); i++)
         put_props(b, &hidden, "section", s->name, s->props);
     kap_buf_adds(
         b, "\n## Secrets\n\n"

@@ -292,7 +292,7 @@ class Release(Faults):
         self.assertEqual(self.first.process.wait(LIMIT), -signal.SIGSEGV)
         report = json.loads(self.crash_lines()[0])
         self.assertEqual((report['lvl'], report['cause'], report['work']), ('error', 'SIGSEGV', 'task/bad'))
-        self.assertRegex(report['stack'], r'^planted_crash.* < kap_worker_input')
+        self.assertRegex(report['stack'], r'^planted_crash.* < kap_worker_process_input')
         self.armed.unlink()  # the start processes the point of the input log again
         self.first.start()
 

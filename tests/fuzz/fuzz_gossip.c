@@ -76,15 +76,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kap_swim_inbound in = KAP_SWIM_INBOUND_START;
     int64_t now_ns = KAP_S;
     switch (way & 3) {
-    case 0: kap_swim_datagram(core, &from, bytes, now_ns); break;
+    case 0: kap_swim_handle_datagram(core, &from, bytes, now_ns); break;
     case 1:
-        if (kap_swim_stream_request(core, &in, 1, &from, first, now_ns) == KAP_SWIM_STREAM_MORE)
-            kap_swim_stream_request(core, &in, 1, &from, bytes, now_ns);
+        if (kap_swim_handle_request(core, &in, 1, &from, first, now_ns) == KAP_SWIM_STREAM_MORE)
+            kap_swim_handle_request(core, &in, 1, &from, bytes, now_ns);
         break;
     default:
         kap_swim_join(core, &from, now_ns);
-        if (kap_swim_stream_answer(core, d.stream, first, now_ns) == KAP_SWIM_STREAM_MORE)
-            kap_swim_stream_answer(core, d.stream, bytes, now_ns);
+        if (kap_swim_handle_response(core, d.stream, first, now_ns) == KAP_SWIM_STREAM_MORE)
+            kap_swim_handle_response(core, d.stream, bytes, now_ns);
         break;
     }
     run(core, &now_ns, 10 * KAP_S);

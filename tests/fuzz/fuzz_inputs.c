@@ -65,7 +65,7 @@ static void take_samples(struct kap_str body, struct kap_buf *lines)
     const size_t n = batch.n; /* the second time its series are known */
     assert(kap_remote_write_parse(parser, cache, &source, body, &options, &batch, NULL) == st && batch.n == n);
     for (size_t i = 0; i < batch.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&batch, i, &room, &p);
         kap_line_write(lines, &p, 1);
@@ -79,29 +79,29 @@ static void take_samples_2(struct kap_str body, struct kap_buf *lines)
 {
     KAP_AUTO_BUF struct kap_buf translated = { .max = 1 << 20 };
     struct kap_remote_write_counts counts;
-    (void)kap_remote_write_histograms(body);
-    if (kap_remote_write_2(body, &translated, &counts, NULL) == KAP_OK)
+    (void)kap_remote_write_count_histograms(body);
+    if (kap_remote_write_convert_v2(body, &translated, &counts, NULL) == KAP_OK)
         take_samples(kap_buf_str(&translated), lines);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input taken = { 0 };
     if (size == 0)
         return 0;
     const struct kap_str in = kap_strn((const char *)data + 1, size - 1);
     size_t n = 0;
     switch (data[0]) {
-    case 'g': n = kap_graphite_take(graphite(), in, 1, &taken); break;
-    case 'o': n = kap_opentsdb_take(NULL, in, 1, &taken); break;
+    case 'g': n = kap_graphite_parse(graphite(), in, 1, &taken); break;
+    case 'o': n = kap_opentsdb_parse(NULL, in, 1, &taken); break;
     case 'r': take_samples(in, &taken.lines); break;
     case '2': take_samples_2(in, &taken.lines); break;
-    case 'p': kap_prometheus_read(in, NULL, 0, 1, &taken); break;
-    default: n = kap_collectd_take(collectd(), in, 1, &taken); break;
+    case 'p': kap_prometheus_parse_metrics(in, NULL, 0, 1, &taken); break;
+    default: n = kap_collectd_parse(collectd(), in, 1, &taken); break;
     }
     assert(n <= in.n);
     check_lines(kap_buf_str(&taken.lines));
     kap_buf_done(&taken.lines);
-    kap_buf_done(&taken.reply);
+    kap_buf_done(&taken.response);
     return 0;
 }

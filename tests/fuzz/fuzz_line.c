@@ -27,7 +27,7 @@ static void same_batch(const struct kap_line_batch *a, const struct kap_line_bat
 {
     check(a->n == b->n);
     for (size_t i = 0; i < a->n; i++) {
-        struct kap_line_room rooms[2];
+        struct kap_line_field_buf rooms[2];
         struct kap_point p, q;
         kap_line_batch_point(a, i, &rooms[0], &p);
         kap_line_batch_point(b, i, &rooms[1], &q);
@@ -60,7 +60,7 @@ static void write_and_read(struct kap_line_parser *lp, struct kap_series_cache *
 {
     const struct kap_line_options opts = { .unit_ns = 1 };
     for (size_t i = 0; i < b->n; i++) {
-        struct kap_line_room rooms[2];
+        struct kap_line_field_buf rooms[2];
         struct kap_point p, q;
         kap_line_batch_point(b, i, &rooms[0], &p);
         if (!reads_back(&p))
@@ -99,10 +99,10 @@ static enum kap_status parse_pieces(struct kap_line_parser *lp, struct kap_serie
                                     struct kap_error *err)
 {
     const size_t most = body.n ? 1 + (uint8_t)body.p[body.n / 2] : 1;
-    kap_line_begin_pieces(lp, cache, source, opts, out);
+    kap_line_begin_chunks(lp, cache, source, opts, out);
     for (size_t at = 0; at < body.n; at += most)
-        kap_line_piece(lp, kap_strn(body.p + at, KAP_MIN(most, body.n - at)));
-    return kap_line_end_pieces(lp, err);
+        kap_line_add_chunk(lp, kap_strn(body.p + at, KAP_MIN(most, body.n - at)));
+    return kap_line_end_chunks(lp, err);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -120,7 +120,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < TIMES; i++) { /* the second time the series are known */
         opts.portable = i == PORTABLE;
         opts.discard = i == DISCARD;
-        opts.careful = i == CAREFUL;
+        opts.slow_path_only = i == CAREFUL;
         st[i] = (i == PIECES ? parse_pieces : kap_line_parse)(lp, cache, &source, body, &opts, &batches[i], &errors[i]);
     }
     for (int i = 0; i < CAREFUL; i++) {

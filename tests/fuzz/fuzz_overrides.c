@@ -59,7 +59,7 @@ static char *show(const struct kap_overrides *o)
     const struct kap_config *c = kap_overrides_config(o);
     struct kap_buf out = { 0 };
     const struct kap_section *section;
-    for (size_t i = 0; (section = kap_config_overridable(c, i)) != NULL; i++) {
+    for (size_t i = 0; (section = kap_config_overridable_at(c, i)) != NULL; i++) {
         struct kap_str name;
         size_t element;
         for (size_t k = 0; kap_config_element_name(c, section->name, k, &name, &element); k++) {
@@ -100,7 +100,7 @@ static void update(struct kap_overrides *o, struct kap_str line)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct kap_definitions *definitions = kap_definitions_memory();
+    struct kap_definitions *definitions = kap_definitions_memory_new();
     struct kap_overrides *o = open_overrides(definitions);
     const char *p = (const char *)data, *end = p + size;
     for (int i = 0; p < end && i < MAX_LINES; i++) {

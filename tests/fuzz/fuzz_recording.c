@@ -27,7 +27,7 @@ static void read_batches(const char *path)
     struct kap_block *b;
     if (kap_brpl_open(path, &r, NULL) != KAP_OK)
         return;
-    for (size_t q = 0; q < kap_brpl_queries(r); q++)
+    for (size_t q = 0; q < kap_brpl_query_count(r); q++)
         while (kap_brpl_next(r, q, &b, NULL) == KAP_OK && b)
             kap_block_free(b);
     kap_brpl_close(r);

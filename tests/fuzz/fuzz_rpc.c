@@ -78,7 +78,7 @@ static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool l
     struct driver *d = ctx;
     (void)local;
     if (e->kind == KAP_CATALOG_MEMBER && d->members)
-        kap_members_changed(d->members, e);
+        kap_members_handle_change(d->members, e);
 }
 
 static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
@@ -156,8 +156,8 @@ static void new_cores(struct driver *d, const struct kap_clock *clock, struct ka
     d->catalog = c.catalog = kap_catalog_new(&config, &io);
     d->members = kap_members_new(&c, &members_io);
     kap_members_start(d->members);
-    kap_catalog_members(d->catalog, &peer, 1);
-    kap_catalog_link(d->catalog, peer, true);
+    kap_catalog_set_members(d->catalog, &peer, 1);
+    kap_catalog_set_link(d->catalog, peer, true);
     (void)kap_catalog_put(d->catalog, KAP_CATALOG_TASK, KAP_STR("cpu"), KAP_STR("blob"), 0, NULL);
     (void)kap_catalog_put(d->catalog, KAP_CATALOG_TASK, KAP_STR("mem"), KAP_STR("blob"), 0, NULL);
     (void)kap_catalog_drop(d->catalog, KAP_CATALOG_TASK, KAP_STR("mem"), 0, NULL);
@@ -166,7 +166,7 @@ static void new_cores(struct driver *d, const struct kap_clock *clock, struct ka
 static void answer_stores(struct driver *d)
 {
     for (size_t i = 0; i < d->n_tokens; i++) /* an answer may ask for more */
-        kap_catalog_stored(d->catalog, d->tokens[i], i % 5 != 4);
+        kap_catalog_store_done(d->catalog, d->tokens[i], i % 5 != 4);
     d->n_tokens = 0;
 }
 
@@ -178,18 +178,19 @@ static void at_the_cores(struct driver *d, const struct kap_clock *clock, uint8_
     new_cores(d, clock, &random);
     answer_stores(d);
     switch (way) {
-    case 3: kap_catalog_message(d->catalog, KAP_STR(PEER), bytes); break;
-    case 4: kap_members_request(d->members, KAP_STR(PEER), KAP_STR(""), 1, bytes); break;
+    case 3: kap_catalog_receive(d->catalog, KAP_STR(PEER), bytes); break;
+    case 4: kap_members_handle_call(d->members, KAP_STR(PEER), KAP_STR(""), 1, bytes); break;
     case 5:
         kap_members_add(d->members, KAP_STR("b:9091"), KAP_STR(""), 1);
-        kap_members_answer(d->members, d->call, KAP_OK, KAP_STR(""), bytes, NULL);
-        kap_members_answer(d->members, d->call, KAP_OK, KAP_STR(""), bytes, NULL); /* of the call that it led to */
+        kap_members_handle_response(d->members, d->call, KAP_OK, KAP_STR(""), bytes, NULL);
+        kap_members_handle_response(d->members, d->call, KAP_OK, KAP_STR(""), bytes,
+                                    NULL); /* of the call that it led to */
         break;
     default: {
         struct kap_rpc_hello hello;
         if (kap_rpc_hello_get(bytes, &hello, &err) == KAP_OK)
-            kap_members_hello(d->members, kap_str(hello.member_id), kap_str(hello.cluster_id),
-                              kap_str(hello.rpc_address), KAP_STR(""));
+            kap_members_handle_hello(d->members, kap_str(hello.member_id), kap_str(hello.cluster_id),
+                                     kap_str(hello.rpc_address), KAP_STR(""));
         break;
     }
     }
@@ -215,7 +216,7 @@ static void *event_accept(void *ctx, const struct kap_replog_event *ev, struct k
     (void)ctx;
     kap_replog_add_handler(ret, KAP_STR("h0"));
     kap_replog_add_handler(ret, KAP_STR("h1"));
-    return ev->form;
+    return ev->decoded;
 }
 
 static void *event_form(void *ctx, const struct kap_replog_event *ev)
@@ -293,7 +294,7 @@ static void say(struct kap_replog *core, uint64_t number, enum role role, struct
     for (size_t i = 0; i < KAP_COUNT(rest); i++)
         put_number(&b, rest[i]);
     kap_buf_add(&b, parts);
-    kap_replog_message(core, KAP_STR(PEER), kap_buf_str(&b));
+    kap_replog_receive(core, KAP_STR(PEER), kap_buf_str(&b));
 }
 
 static void at_the_delivery(struct driver *d, const struct kap_clock *clock, struct kap_str bytes)
@@ -302,7 +303,7 @@ static void at_the_delivery(struct driver *d, const struct kap_clock *clock, str
                                       .encode = event_encode,
                                       .accept = event_accept,
                                       .decode = event_form,
-                                      .latest = event_latest,
+                                      .latest_event = event_latest,
                                       .release = event_release,
                                       .deliver = event_deliver,
                                       .withdraw = event_withdraw,
@@ -316,21 +317,22 @@ static void at_the_delivery(struct driver *d, const struct kap_clock *clock, str
         .self = KAP_STR(SELF), .clock = clock, .seed = 1, .persist_states = true
     };
     const struct kap_member_life peer = { KAP_STR(PEER), KAP_LIFE_ALIVE };
-    const enum role role = bytes.n && bytes.p[0] & 1 ? LEADS : OUTSIDE;
+    const enum role role = bytes.n && bytes.p[0] & 1 ? ROLE_LEADER : ROLE_OUTSIDE;
     struct kap_replog *core = kap_replog_new(&config, &io);
-    kap_replog_members(core, &peer, 1);
-    kap_replog_message(core, KAP_STR(PEER), bytes);
+    kap_replog_set_members(core, &peer, 1);
+    kap_replog_receive(core, KAP_STR(PEER), bytes);
     for (uint64_t i = 0; i < 60; i++) {
         const struct kap_replog_event ev = { .source = { 1, i % 3 },
                                              .topic = KAP_STR("t"),
                                              .id = KAP_STR("id"),
                                              .time_ns = (int64_t)i,
                                              .level = 3,
-                                             .form = d };
+                                             .decoded = d };
         (void)kap_replog_submit(core, &ev, NULL);
         say(core, i + 1, role, i % 8 == 5 ? bytes : KAP_STR(""));
         for (size_t k = 0; k < d->n_keys; k++)
-            (void)kap_replog_outcome(core, d->keys[k], KAP_STR("h0"), k % 3 ? KAP_DELIVERY_FAILED : KAP_DELIVERY_SENT);
+            (void)kap_replog_report_outcome(core, d->keys[k], KAP_STR("h0"),
+                                            k % 3 ? KAP_DELIVERY_FAILED : KAP_DELIVERY_SENT);
         d->n_keys = 0;
         d->now_ns += 200 * KAP_MS;
         kap_replog_tick(core);

@@ -22,7 +22,7 @@ static void read_all(struct kap_str text)
             if (again.n != used || (is_plain && memcmp(again.p, text.p, used) != 0))
                 abort();
             if (r.raw_bytes < 1 << 20)
-                (void)kap_gunzip(r.packed, r.raw_bytes, &lines);
+                (void)kap_gunzip(r.gzipped, r.raw_bytes, &lines);
         }
         text = kap_strn(text.p + used, text.n - used);
     }
@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_all(text);
     kap_buf_adds(&whole, "kqr1");
     kap_add_le32(&whole, (uint32_t)size);
-    kap_add_le32(&whole, kap_spool_sum(text));
+    kap_add_le32(&whole, kap_spool_checksum(text));
     kap_buf_add(&whole, text);
     read_all(kap_buf_str(&whole));
     return 0;

@@ -26,7 +26,7 @@ static int64_t now(void *ctx)
 
 static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
-    kap_handler_unref(kap_topics_handler(topics, ev->topic, handler));
+    kap_handler_unref(kap_topics_find_handler(topics, ev->topic, handler));
 }
 
 static void apply(void *ctx, struct kap_event *ev)
@@ -94,8 +94,8 @@ static void take_step(uint8_t byte, struct kap_str text)
     case MERGE:
         (void)kap_topics_merge_row(topics, row, text, (struct kap_row_merge){ byte & 64, byte & 128, byte & 32 });
         break;
-    case FOLLOW: kap_topics_follow(topics, ev, text, true, now_ns); break;
-    case FOLLOW_AGAIN: kap_topics_follow(topics, ev, text, false, now_ns); break;
+    case FOLLOW: kap_topics_apply_as_follower(topics, ev, text, true, now_ns); break;
+    case FOLLOW_AGAIN: kap_topics_apply_as_follower(topics, ev, text, false, now_ns); break;
     case EXECUTE: kap_topics_execute(topics, text); break;
     case APPLY: apply(NULL, ev); break;
     default: (void)kap_topics_run(topics, true); now_ns += KAP_HOUR;

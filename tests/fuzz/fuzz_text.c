@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     check(kap_buf_str(&text));
     kap_buf_add(&again, kap_buf_str(&text));
-    if (kap_utf8_mark(kap_buf_str(&text)) == 0 &&
+    if (kap_utf8_bom_length(kap_buf_str(&text)) == 0 &&
         (kap_text_decode(&again, &err) != KAP_OK || !kap_str_eq(kap_buf_str(&text), kap_buf_str(&again))))
         abort();
     return 0;

@@ -12,10 +12,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kap_str in = kap_strn((const char *)data, size);
     struct kap_error err;
     size_t n = 0;
-    while (kap_udf_frame(in, &n, &err) == KAP_OK && n) {
+    while (kap_udf_find_frame(in, &n, &err) == KAP_OK && n) {
         struct kap_udf_message m;
         assert(n <= in.n);
-        (void)kap_udf_kind_name(kap_udf_kind_of(kap_strn(in.p, n)));
+        (void)kap_udf_kind_name(kap_udf_peek_kind(kap_strn(in.p, n)));
         if (kap_udf_read(kap_strn(in.p, n), arena, &m, &err) == KAP_OK) {
             for (uint32_t i = 1; i < m.point.nfields; i++)
                 assert(kap_sym_cmp(m.point.fields[i - 1].key, m.point.fields[i].key) < 0);

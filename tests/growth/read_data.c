@@ -43,19 +43,19 @@ enum kap_status read_samples(struct kap_str text, struct kap_error *err)
 }
 
 /* The lines that a protocol makes are read as well. */
-static enum kap_status take(kap_take_fn fn, const void *protocol, struct kap_str text, struct kap_error *err)
+static enum kap_status take(kap_parse_input_fn fn, const void *protocol, struct kap_str text, struct kap_error *err)
 {
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input taken = { 0 };
     enum kap_status st = KAP_OK;
     for (size_t n = 1; n && text.n && st == KAP_OK; text = kap_strn(text.p + n, text.n - n)) {
         n = fn(protocol, text, 1, &taken);
-        if (n == 0 || taken.wrong)
-            st = kap_fail(err, KAP_EINVAL, "%s", taken.wrong ? taken.why.msg : "it is not complete");
+        if (n == 0 || taken.invalid)
+            st = kap_fail(err, KAP_EINVAL, "%s", taken.invalid ? taken.first_error.msg : "it is not complete");
     }
     if (st == KAP_OK)
         st = read_lines(kap_buf_str(&taken.lines), err);
     kap_buf_done(&taken.lines);
-    kap_buf_done(&taken.reply);
+    kap_buf_done(&taken.response);
     return st;
 }
 
@@ -67,14 +67,14 @@ enum kap_status read_graphite(struct kap_str text, struct kap_error *err)
     kap_graphite_section.init(&c);
     c.templates = (struct kap_strings){ templates, KAP_COUNT(templates) };
     KAP_TRY(kap_graphite_new(&c, &g, err));
-    const enum kap_status st = take(kap_graphite_take, g, text, err);
+    const enum kap_status st = take(kap_graphite_parse, g, text, err);
     kap_graphite_free(g);
     return st;
 }
 
 enum kap_status read_opentsdb(struct kap_str text, struct kap_error *err)
 {
-    return take(kap_opentsdb_take, NULL, text, err);
+    return take(kap_opentsdb_parse, NULL, text, err);
 }
 
 enum kap_status read_collectd(struct kap_str text, struct kap_error *err)
@@ -84,15 +84,15 @@ enum kap_status read_collectd(struct kap_str text, struct kap_error *err)
     kap_collectd_section.init(&c);
     c.typesdb = KAP_STR("/dev/null");
     KAP_TRY(kap_collectd_new(&c, &protocol, err));
-    const enum kap_status st = take(kap_collectd_take, protocol, text, err);
+    const enum kap_status st = take(kap_collectd_parse, protocol, text, err);
     kap_collectd_free(protocol);
     return st;
 }
 
-static size_t take_metrics(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_taken *ret)
+static size_t take_metrics(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret)
 {
     static const struct kap_reading_tag target = { { "instance", 8 }, { "web1:9100", 9 } };
-    kap_prometheus_read(in, &target, 1, now_ns, ret);
+    kap_prometheus_parse_metrics(in, &target, 1, now_ns, ret);
     return in.n;
 }
 

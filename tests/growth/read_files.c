@@ -216,7 +216,7 @@ enum kap_status read_targets(struct kap_str text, struct kap_error *err)
     enum kap_status st = load(conf_path, &c, err);
     if (st == KAP_OK) {
         kap_found_init(&found);
-        st = kap_discoverer_file.look(kap_config_section(c, "file-discovery"), NULL, &found, err);
+        st = kap_discoverer_file.find_targets(kap_config_section(c, "file-discovery"), NULL, &found, err);
         if (st == KAP_OK && found.n == 0)
             st = kap_fail(err, KAP_EINVAL, "no targets");
         kap_found_done(&found);

@@ -96,7 +96,7 @@ static void step_replica(struct world *w, struct node *n, struct replica *r)
         r->step = WAITS;
         r->has_passed = true;
         r->passed++;
-        kap_replog_pass_call(n->core, &r->call, 0);
+        kap_replog_release_call(n->core, &r->call, 0);
     }
     if (r->step == IS_ASSIGNED)
         call_out(w, r);

@@ -113,7 +113,7 @@ static bool newer(const struct version *a, const struct version *b)
 
 static struct version version_of(const struct kap_catalog_entry *e)
 {
-    struct version v = { .stamp = e->stamp, .deleted = e->deleted, .there = true, .foreign = e->foreign };
+    struct version v = { .stamp = e->stamp, .deleted = e->deleted, .there = true, .foreign = e->is_foreign };
     snprintf(v.origin, sizeof v.origin, "%.*s", KAP_STR_ARG(e->origin));
     if (e->blob.n) {
         char text[16];
@@ -203,7 +203,7 @@ static void stored(struct later *l)
         note_holders(n->w, n, l->id);
     }
     n->is_refusing = n->full;
-    kap_catalog_stored(n->core, l->token, !n->full);
+    kap_catalog_store_done(n->core, l->token, !n->full);
     n->is_refusing = false;
 }
 
@@ -302,7 +302,7 @@ static void on_datagram(void *ctx, int from, int kind, struct kap_str bytes)
         return; /* from the connection of who that was before it lost its disk */
     if (!n->core || (!n->outside && !knows_the_same_members(n, &n->w->nodes[from])))
         return;
-    kap_catalog_message(n->core, kap_str(n->w->nodes[from].id), bytes);
+    kap_catalog_receive(n->core, kap_str(n->w->nodes[from].id), bytes);
     rest(n);
 }
 
@@ -328,7 +328,7 @@ static void report_members(struct node *n)
     for (int i = 0; i < n->w->n; i++)
         if (n->listed >> i & 1)
             ids[k++] = kap_str(n->w->nodes[i].id);
-    kap_catalog_members(n->core, ids, k);
+    kap_catalog_set_members(n->core, ids, k);
     rest(n);
 }
 
@@ -353,7 +353,7 @@ static void boot(struct node *n)
                                              .id = kap_str(name),
                                              .blob = v->deleted ? KAP_STR("") : kap_str(blob),
                                              .deleted = v->deleted,
-                                             .foreign = v->foreign,
+                                             .is_foreign = v->foreign,
                                              .stamp = v->stamp,
                                              .origin = kap_str(v->origin) };
         kap_catalog_load(n->core, &e);
@@ -370,7 +370,7 @@ static void look_around(struct world *w, bool all)
         if (!n->core || sim_is_paused(w->sim, i))
             continue;
         const sim_set want = w->listed >> i & 1 ? w->listed : sim_one(i);
-        n->is_new &= !kap_catalog_agrees(n->core);
+        n->is_new &= !kap_catalog_has_agreed_peer(n->core);
         if (n->listed == want) {
             n->list = w->lists;
         } else if (all || below(w, 3)) {
@@ -395,7 +395,7 @@ static void look_around(struct world *w, bool all)
             if (up == n->linked[k])
                 continue;
             n->linked[k] = up;
-            kap_catalog_link(n->core, kap_str(w->nodes[k].id), up);
+            kap_catalog_set_link(n->core, kap_str(w->nodes[k].id), up);
         }
         rest(n);
     }

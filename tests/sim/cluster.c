@@ -57,7 +57,7 @@ static void on_datagram(void *ctx, int from, int kind, struct kap_str bytes)
     struct cluster_member *m = ctx;
     const struct kap_swim_addr addr = cluster_addr(m->cluster, from);
     (void)kind;
-    kap_swim_datagram(m->core, &addr, bytes, m->cluster->sim->now_ns);
+    kap_swim_handle_datagram(m->core, &addr, bytes, m->cluster->sim->now_ns);
     rearm(m);
 }
 
@@ -67,7 +67,7 @@ static void on_request(void *ctx, int from, int kind, uint64_t call, struct kap_
     const struct kap_swim_addr addr = cluster_addr(m->cluster, from);
     struct kap_swim_inbound in = KAP_SWIM_INBOUND_START;
     (void)kind;
-    kap_swim_stream_request(m->core, &in, call, &addr, bytes, m->cluster->sim->now_ns);
+    kap_swim_handle_request(m->core, &in, call, &addr, bytes, m->cluster->sim->now_ns);
     sim_hang_up(m->cluster->sim, call);
     rearm(m);
 }
@@ -75,14 +75,14 @@ static void on_request(void *ctx, int from, int kind, uint64_t call, struct kap_
 static void on_reply(void *ctx, uint64_t token, struct kap_str bytes)
 {
     struct cluster_member *m = ctx;
-    kap_swim_stream_answer(m->core, token, bytes, m->cluster->sim->now_ns);
+    kap_swim_handle_response(m->core, token, bytes, m->cluster->sim->now_ns);
     rearm(m);
 }
 
 static void on_failed(void *ctx, uint64_t token, const char *why)
 {
     struct cluster_member *m = ctx;
-    kap_swim_stream_failed(m->core, token, why, m->cluster->sim->now_ns);
+    kap_swim_handle_stream_error(m->core, token, why, m->cluster->sim->now_ns);
     rearm(m);
 }
 

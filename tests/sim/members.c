@@ -153,8 +153,8 @@ static void failed(struct node *n, struct delivery *del)
 {
     const int number = del->number;
     del->state = WAITING;
-    const bool wanted = kap_replog_outcome(n->core, del->key, kap_str(handler_names[del->handler]),
-                                           KAP_DELIVERY_FAILED);
+    const bool wanted = kap_replog_report_outcome(n->core, del->key, kap_str(handler_names[del->handler]),
+                                                  KAP_DELIVERY_FAILED);
     for (del = n->queue; del && del->number != number;) /* unless it was withdrawn */
         del = del->next;
     if (del && wanted)
@@ -180,7 +180,7 @@ static void answered(struct later *l)
         const struct kap_replog_key key = del->key;
         const int handler = del->handler;
         take_out(n, del);
-        kap_replog_outcome(n->core, key, kap_str(handler_names[handler]), KAP_DELIVERY_SENT);
+        kap_replog_report_outcome(n->core, key, kap_str(handler_names[handler]), KAP_DELIVERY_SENT);
     }
 }
 
@@ -219,7 +219,7 @@ static void connect_to(struct later *l)
         return;
     }
     const struct kap_replog_lease lease = kap_replog_lease(n->core);
-    const struct kap_reachability_rule caution = { lease.careful_ns, lease.since_ns };
+    const struct kap_reachability_rule caution = { lease.reachable_ns, lease.since_ns };
     const int64_t wait = m->options.leaves_at_once
                              ? 0
                              : kap_reachability_wait(&n->reach[del->handler], &caution, m->sim->now_ns);
@@ -253,9 +253,9 @@ static void attempt(struct later *l)
 static int index_of(const struct kap_replog_event *ev)
 {
     int event;
-    if (ev->form)
-        return ((struct form *)ev->form)->event;
-    memcpy(&event, ev->blob.p, sizeof event);
+    if (ev->decoded)
+        return ((struct form *)ev->decoded)->event;
+    memcpy(&event, ev->encoded.p, sizeof event);
     return event;
 }
 
@@ -311,20 +311,21 @@ static void *accept(void *ctx, const struct kap_replog_event *ev, struct kap_rep
     struct node *n = ctx;
     const int event = index_of(ev);
     const struct event *e = &n->m->events[event];
-    sim_trace(n->m->sim, "member %d takes %d/%d%s", n->number, e->source, e->number, ev->form ? "" : " from the log");
+    sim_trace(n->m->sim, "member %d takes %d/%d%s", n->number, e->source, e->number,
+              ev->decoded ? "" : " from the log");
     const int id = id_of(n->m, e);
-    const bool silenced = ev->is_decided ? ev->held_back
+    const bool silenced = ev->is_decided ? ev->is_muted
                                          : id < FILLED_FROM && n->m->silent_until[id] > n->m->sim->now_ns;
     if (silenced)
-        kap_replog_hold_back(ret);
+        kap_replog_mark_muted(ret);
     n->states[id] = (event + 1) | (silenced ? UNSENT : 0);
     n->m->events[event].silenced |= silenced;
-    n->m->events[event].is_repeated |= ev->again && n->m->sim->now_ns - n->m->returned_at < MEMBERS_RETURN_NS;
+    n->m->events[event].is_repeated |= ev->is_repetition && n->m->sim->now_ns - n->m->returned_at < MEMBERS_RETURN_NS;
     if (silenced)
-        return ev->form ? ev->form : form_of(n->m, event);
+        return ev->decoded ? ev->decoded : form_of(n->m, event);
     for (int h = 0; h < MEMBERS_HANDLERS; h++)
         kap_replog_add_handler(ret, kap_str(handler_names[h]));
-    return ev->form ? ev->form : form_of(n->m, event);
+    return ev->decoded ? ev->decoded : form_of(n->m, event);
 }
 
 static void accepted_again(void *ctx, const struct kap_replog_event *ev, const char *const *handlers, size_t count)
@@ -335,7 +336,7 @@ static void accepted_again(void *ctx, const struct kap_replog_event *ev, const c
               n->m->events[event].source, n->m->events[event].number, count,
               (n->states[id] & ~UNSENT) == event + 1 ? "" : ", which is not its latest");
     if ((n->states[id] & ~UNSENT) == event + 1)
-        n->states[id] = (event + 1) | (ev->held_back ? UNSENT : 0);
+        n->states[id] = (event + 1) | (ev->is_muted ? UNSENT : 0);
 }
 
 static void *decode(void *ctx, const struct kap_replog_event *ev)
@@ -446,8 +447,8 @@ static struct kap_replog_event event_of(const struct node *n, int event)
                                       .id = kap_str(f->id),
                                       .time_ns = e->time_ns + n->number * m->options.phase_ns,
                                       .level = e->level,
-                                      .tells_changes = e->tells_changes,
-                                      .form = f };
+                                      .reports_changes = e->tells_changes,
+                                      .decoded = f };
 }
 
 void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
@@ -459,7 +460,7 @@ void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
     ev.batch_ns = n->m->events[event].batch_ns;
     ev.raised_ns = n->m->events[event].raised_ns;
     ev.is_of_entry = n->m->events[event].is_of_entry;
-    ev.after_ns = ev.tells_changes ? after_ns : 0;
+    ev.after_ns = ev.reports_changes ? after_ns : 0;
     if (kap_replog_submit(n->core, &ev, &err) != KAP_OK)
         sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);
 }
@@ -480,7 +481,7 @@ static void load(struct node *n)
         const struct kap_replog_event latest = event_of(n, (n->disk_states[i] & ~UNSENT) - 1);
         kap_replog_load_state(n->core, &latest, n->disk_index[i],
                               kap_strn((const char *)&n->disk_states[i], sizeof *n->disk_states));
-        release(n, latest.form);
+        release(n, latest.decoded);
     }
     for (size_t i = 0; i < n->nevents; i++) {
         const struct stored_event *e = &n->events[i];
@@ -491,7 +492,7 @@ static void load(struct node *n)
                 handlers[nhandlers++] = kap_str(handler_names[h]);
         struct kap_replog_event ev = event_of(n, e->event);
         ev.key = e->key;
-        ev.blob = kap_strn((const char *)&e->event, sizeof e->event);
+        ev.encoded = kap_strn((const char *)&e->event, sizeof e->event);
         kap_replog_load_event(n->core, &ev, kap_strn(e->meta, e->meta_n), handlers, nhandlers);
     }
 }
@@ -510,7 +511,7 @@ static void arrive_late(struct later *l)
 {
     const struct packet *p = (const struct packet *)(const void *)l;
     if (p->connection == l->node->m->connection[p->from][l->node->number])
-        kap_replog_message(l->node->core, kap_str(l->node->m->nodes[p->from].id), kap_strn(p->bytes, p->n));
+        kap_replog_receive(l->node->core, kap_str(l->node->m->nodes[p->from].id), kap_strn(p->bytes, p->n));
 }
 
 static void send_on_stream(const struct node *from, const struct node *to, struct kap_str bytes)
@@ -582,7 +583,7 @@ static void on_datagram(void *ctx, int from, int kind, struct kap_str bytes)
     struct node *n = ctx;
     if (!n->core)
         return;
-    kap_replog_message(n->core, kap_str(n->m->nodes[from].id), bytes);
+    kap_replog_receive(n->core, kap_str(n->m->nodes[from].id), bytes);
     node_settle(n);
 }
 
@@ -622,7 +623,7 @@ static void report_members(struct node *n)
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
                                                   .refuses = other != n && is_down };
     }
-    kap_replog_members(n->core, list, count);
+    kap_replog_set_members(n->core, list, count);
     input_members(n, count > 1);
 }
 
@@ -664,7 +665,7 @@ static void look_at_silences(struct node *n)
         n->states[id] &= ~UNSENT;
         const struct kap_replog_event ev = { .topic = KAP_STR("t"),
                                              .id = kap_str(name),
-                                             .form = latest(n, KAP_STR("t"), kap_str(name)) };
+                                             .decoded = latest(n, KAP_STR("t"), kap_str(name)) };
         kap_replog_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
         node_settle(n);
     }
@@ -679,19 +680,19 @@ static void start(struct node *n)
                                               .redundancy = m->options.redundancy,
                                               .delay_ns = m->options.delay_ns,
                                               .persist_states = true,
-                                              .without = m->options.without };
+                                              .disabled_rules = m->options.without };
     const struct kap_replog_io io = { .send = send_to,
                                       .encode = encode,
                                       .accept = accept,
                                       .decode = decode,
-                                      .latest = latest,
-                                      .accepted_again = accepted_again,
+                                      .latest_event = latest,
+                                      .accept_repetition = accepted_again,
                                       .release = release,
                                       .deliver = deliver,
                                       .withdraw = withdraw,
                                       .state_get = state_get,
                                       .state_set = state_set,
-                                      .executed = executed,
+                                      .commands_executed = executed,
                                       .topic_drop = topic_drop,
                                       .store = store,
                                       .notice = notice,
@@ -1016,7 +1017,7 @@ void members_away(struct members *m, enum fault fault, int member, int64_t for_n
 
 bool members_decides(const struct members *m, int member)
 {
-    return kap_replog_decides(m->nodes[member].core);
+    return kap_replog_may_decide(m->nodes[member].core);
 }
 
 bool members_is_up(const struct members *m, int member)

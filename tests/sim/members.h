@@ -101,7 +101,7 @@ void members_bar(struct members *m, int member, bool barred); /* only this membe
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
-bool members_decides(const struct members *m, int member);    /* see kap_replog_decides() */
+bool members_decides(const struct members *m, int member);    /* see kap_replog_may_decide() */
 bool members_seeks(const struct members *m, int member);      /* it is not in step, or its replica looks for a state */
 size_t members_logged(const struct members *m, int member);   /* the points of its input log */
 bool members_are_united(const struct members *m);             /* all listed members are in one view */

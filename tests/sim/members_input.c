@@ -338,9 +338,9 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
                                       .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
                                       .points = r ? (uint32_t)npoints : 0,
                                       .is_resubmitted = !r,
-                                      .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
+                                      .is_load_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
                                       /* As in kap_cluster_input_send_input(), a subscription is never refused. */
-                                      .patience_ns = r && r->writer ? PATIENCE_NS : 0 };
+                                      .timeout_ns = r && r->writer ? PATIENCE_NS : 0 };
     w->request = r;
     w->next = n->input->run.writes;
     n->input->run.writes = w;
@@ -374,7 +374,7 @@ static void answer(struct node *n, struct write *w, bool is_committed)
 
 static void repeat_or_refuse_write(struct node *n, struct write *w)
 {
-    if (w->w.points && !w->w.patience_ns && !n->input->run.is_stopped)
+    if (w->w.points && !w->w.timeout_ns && !n->input->run.is_stopped)
         kap_replog_propose(n->core, &w->w);
     else
         answer(n, w, false);
@@ -453,7 +453,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
         sim_trace(n->m->sim, "member %d continues without a merge", n->number);
         merge->is_abandoned = run->epoch != merge->epoch;
         if (!run->is_stopped)
-            kap_replog_resubmitted_all(n->core);
+            kap_replog_end_resubmission(n->core);
         end_merge(n);
     }
     return true;
@@ -482,7 +482,7 @@ static void continue_merge(struct node *n)
             propose(n, NULL, &l->point, 1);
         }
         if (!run->is_stopped)
-            kap_replog_resubmitted_all(n->core);
+            kap_replog_end_resubmission(n->core);
     }
     if (merge->has_former && !merge->has_theirs && merge->unanswered == 0) {
         merge->has_former = false;
@@ -711,7 +711,7 @@ void input_members(struct node *n, bool has_others)
     list_members(n, position_ns);
     if (has_others && !run->has_members) {
         run->known.since_ns = n->input->disk.n ? n->input->disk.log[0].position_ns - 1 : position_ns;
-        kap_replog_had_input(n->core, position_ns, !run->seeking.since);
+        kap_replog_note_local_input(n->core, position_ns, !run->seeking.since);
     }
     run->has_members = has_others || (run->has_members && run->writes);
 }

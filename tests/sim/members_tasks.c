@@ -91,7 +91,7 @@ static int *index_new(const struct tasks *t, const struct kap_event *ev)
                                               .batch_ns = ev->batch_ns,
                                               .duration_ns = ev->duration_ns,
                                               .level = (int32_t)ev->level,
-                                              .tells_changes = ev->tells_changes,
+                                              .tells_changes = ev->reports_all_changes,
                                               .is_false = t->node != NULL });
     return index;
 }
@@ -187,7 +187,7 @@ void tasks_feed(struct tasks *t, int point, int64_t position_ns, enum kap_recove
                  (int)kap_random_below(&values, 100), p->time_ns);
         must(kap_runner_write(t->rig, "db", "rp", line, &err), &err);
     }
-    must(kap_runner_settle(t->rig, &err), &err);
+    must(kap_runner_flush_loopback(t->rig, &err), &err);
     kap_pin_entry(0, false);
 }
 

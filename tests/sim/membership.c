@@ -64,8 +64,8 @@ TEST(news_of_tags_reach_all_in_time)
     sim_run(c->sim, 2 * KAP_S);
     for (int i = 0; i < c->n; i++) {
         const struct kap_swim_member *m = kap_swim_find(c->members[i].core, kap_str(c->members[3].name));
-        EXPECT(c, kap_str_is(kap_swim_tag(m, "role"), "changed"));
-        EXPECT(c, kap_str_is(kap_swim_tag(m, "cluster"), "one"));
+        EXPECT(c, kap_str_is(kap_swim_get_tag(m, "role"), "changed"));
+        EXPECT(c, kap_str_is(kap_swim_get_tag(m, "cluster"), "one"));
     }
     cluster_free(c);
 }
@@ -318,7 +318,7 @@ TEST(who_leaves_is_left_and_not_failed)
 
 static bool somebody_is_ousted(void *cluster)
 {
-    return cluster_events(cluster, KAP_SWIM_EV_OUSTED) > 0;
+    return cluster_events(cluster, KAP_SWIM_EV_NAME_LOST) > 0;
 }
 
 /* A copied data folder: two processes with one name. */
@@ -340,7 +340,8 @@ TEST(of_two_with_one_name_the_first_stays)
         cluster_restart(c, second, false, 0);
         EXPECT(c, sim_run_until(c->sim, 30 * KAP_S, somebody_is_ousted, c));
         worst = KAP_MAX(worst, seconds(c->sim->now_ns - at));
-        const int gone = c->members[first].events[KAP_SWIM_EV_OUSTED] ? first : second, stays = first + second - gone;
+        const int gone = c->members[first].events[KAP_SWIM_EV_NAME_LOST] ? first : second,
+                  stays = first + second - gone;
         EXPECT(c, both_new || stays == first);
         cluster_crash(c, gone);
         sim_run(c->sim, 5 * KAP_S);
@@ -351,7 +352,7 @@ TEST(of_two_with_one_name_the_first_stays)
                                                   : kap_swim_find(c->members[k].core, kap_str(c->members[stays].name));
             EXPECT(c, k == gone || (m->status == KAP_SWIM_ALIVE && kap_swim_addr_eq(&m->addr, &want)));
         }
-        EXPECT(c, c->members[stays].events[KAP_SWIM_EV_OUSTED] == 0);
+        EXPECT(c, c->members[stays].events[KAP_SWIM_EV_NAME_LOST] == 0);
         cluster_free(c);
     }
     print_message("of two members with one name one gives way after %.1f s at most\n", worst);
@@ -447,7 +448,7 @@ TEST(after_any_faults_all_agree_again)
         }
         calm(c);
         EXPECT(c, sim_run_until(c->sim, 90 * KAP_S, cluster_converged, c));
-        EXPECT(c, cluster_events(c, KAP_SWIM_EV_OUSTED) == 0);
+        EXPECT(c, cluster_events(c, KAP_SWIM_EV_NAME_LOST) == 0);
         sum.crashes += c->sim->counters.crashes;
         sum.restarts += c->sim->counters.restarts;
         sum.pauses += c->sim->counters.pauses;

@@ -26,18 +26,18 @@ struct window { /* of one group */
 
 struct state {
     struct kap_map *windows;     /* by group; NULL: none yet */
-    struct kap_map *alerts;      /* by group: the set of IDs that may be open. The alert table has their levels */
+    struct kap_map *open_ids;    /* by group: the set of IDs that may be open. The alert table has their levels */
     struct window *first, *last; /* in the order in which they opened, which is that of their ends */
-    size_t n;                    /* events in all of them */
+    size_t nevents;              /* events in all of them */
 };
 
 #define MAX_EVENTS 100000 /* gathered; the result of the oldest window then goes out before its time */
 
 #define NODE_PREFIX "aggregate:"
-#define LEADS_NS (100 * KAP_MS) /* how often a follower with a result that is due looks whether it leads */
-#define STALE_NS KAP_MINUTE     /* a result is not that late, unless the leader has never had these events */
+#define LEADER_CHECK_NS (100 * KAP_MS) /* how often a follower with a result that is due looks whether it leads */
+#define STALE_NS KAP_MINUTE            /* a result is not that late, unless the leader has never had these events */
 
-static void init(void *options)
+static void init_options(void *options)
 {
     *(struct options *)options = (struct options){
         .id = KAP_STR(""),
@@ -46,8 +46,8 @@ static void init(void *options)
     };
 }
 
-static enum kap_status render(const struct options *o, size_t count, const char *group, struct kap_arena *arena,
-                              struct kap_str *ret, struct kap_error *err)
+static enum kap_status render_message(const struct options *o, size_t count, const char *group, struct kap_arena *arena,
+                                      struct kap_str *ret, struct kap_error *err)
 {
     const struct kap_tpair v[] = {
         { KAP_STR("Count"), { .kind = KAP_T_INT, .i = (int64_t)count } },
@@ -65,7 +65,7 @@ static enum kap_status render(const struct options *o, size_t count, const char 
     return status;
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -73,17 +73,17 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
     if (o->interval_ns <= 0)
         return kap_fail(err, KAP_EINVAL, "interval must be greater than 0");
     KAP_TRY(kap_event_render_check("message", o->message, err));
-    if (render(o, 0, "", arena, &message, err) != KAP_OK)
+    if (render_message(o, 0, "", arena, &message, err) != KAP_OK)
         return kap_wrap(err, "failed to evaluate message template with aggregate message data");
     return KAP_OK;
 }
 
-static void take(struct kap_event *to, const struct kap_event *ev)
+static void merge_event(struct kap_event *to, const struct kap_event *ev)
 {
     to->level = KAP_MAX(to->level, ev->level);
     to->time_ns = KAP_MAX(to->time_ns, ev->time_ns);
     to->duration_ns = KAP_MAX(to->duration_ns, ev->duration_ns);
-    to->no_external &= ev->no_external;
+    to->is_internal_only &= ev->is_internal_only;
 }
 
 /* A copy of a row that lives as long as the new event. */
@@ -111,22 +111,22 @@ static void add_rows(struct kap_event *to, const struct kap_event *ev)
 }
 
 /* The ID of a group's events: the option, then the group. */
-static struct kap_str event_id(const struct options *o, const struct window *w, struct kap_arena *arena)
+static struct kap_str make_result_id(const struct options *o, const struct window *w, struct kap_arena *arena)
 {
     if (!*w->group)
         return kap_arena_str(arena, o->id);
     return kap_str(kap_arena_printf(arena, "%.*s:%s", KAP_STR_ARG(o->id), w->group));
 }
 
-static struct kap_event *gather(const struct options *o, const struct window *w)
+static struct kap_event *make_result(const struct options *o, const struct window *w)
 {
     struct kap_event *agg = kap_event_new();
     KAP_AUTO_BUF struct kap_buf details = { 0 };
     size_t nrows = 0;
     agg->time_ns = INT64_MIN;
-    agg->no_external = true;
+    agg->is_internal_only = true;
     for (size_t i = 0; i < w->n; i++) {
-        take(agg, w->events[i]);
+        merge_event(agg, w->events[i]);
         nrows += w->events[i]->nrows;
         if (i)
             kap_buf_addc(&details, '\n');
@@ -136,7 +136,7 @@ static struct kap_event *gather(const struct options *o, const struct window *w)
     for (size_t i = 0; i < w->n; i++)
         add_rows(agg, w->events[i]);
     agg->topic = kap_arena_str(agg->arena, o->topic);
-    agg->id = event_id(o, w, agg->arena);
+    agg->id = make_result_id(o, w, agg->arena);
     agg->details = kap_arena_str(agg->arena, kap_buf_str(&details));
     agg->task = agg->run = agg->name = agg->category = agg->message = KAP_STR("");
     agg->group = kap_arena_str(agg->arena, kap_str(w->group));
@@ -144,7 +144,7 @@ static struct kap_event *gather(const struct options *o, const struct window *w)
     agg->tags = kap_tags_ref(w->tags);
     agg->node = kap_str(kap_arena_printf(agg->arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
     agg->sequence = w->events[w->n - 1]->sequence;
-    render(o, w->n, w->group, agg->arena, &agg->message, NULL); /* checked when the handler was made */
+    render_message(o, w->n, w->group, agg->arena, &agg->message, NULL); /* checked when the handler was made */
     return agg;
 }
 
@@ -158,24 +158,24 @@ static void free_window(struct window *w)
     kap_free(w);
 }
 
-static enum kap_level open_level(struct state *s, const struct window *w, struct kap_topics *topics)
+static enum kap_level find_open_level(struct state *s, const struct window *w, struct kap_topics *topics)
 {
-    struct kap_map *ids = kap_map_get(s->alerts, kap_str(w->group));
+    struct kap_map *ids = kap_map_get(s->open_ids, kap_str(w->group));
     enum kap_level highest = KAP_LEVEL_OK;
     struct kap_str id;
     for (size_t i = 0; ids && kap_map_next(ids, &i, &id, NULL);) {
-        const enum kap_level level = kap_topics_level(topics, (struct kap_row_name){ w->events[0]->topic, id });
+        const enum kap_level level = kap_topics_get_row_level(topics, (struct kap_row_name){ w->events[0]->topic, id });
         highest = KAP_MAX(highest, level);
         if (level == KAP_LEVEL_OK)
             (void)kap_map_del(ids, id);
     }
     if (highest == KAP_LEVEL_OK)
-        kap_map_free(kap_map_del(s->alerts, kap_str(w->group)));
+        kap_map_free(kap_map_del(s->open_ids, kap_str(w->group)));
     return highest;
 }
 
 /* The caller frees the window. */
-static struct window *take_out(struct state *s, struct window *w)
+static struct window *unlink_window(struct state *s, struct window *w)
 {
     struct window *before = NULL;
     for (struct window *other = s->first; other != w; other = other->next)
@@ -183,73 +183,74 @@ static struct window *take_out(struct state *s, struct window *w)
     *(before ? &before->next : &s->first) = w->next;
     if (s->last == w)
         s->last = before;
-    s->n -= w->n;
+    s->nevents -= w->n;
     kap_map_del(s->windows, kap_str(w->group));
     return w;
 }
 
 /* Closes the oldest window and publishes what is in it. */
-static void flush(const struct options *o, struct state *s, const struct kap_handler_env *env)
+static void close_oldest_window(const struct options *o, struct state *s, const struct kap_handler_env *env)
 {
-    struct window *w = take_out(s, s->first);
-    struct kap_event *agg = gather(o, w);
+    struct window *w = unlink_window(s, s->first);
+    struct kap_event *agg = make_result(o, w);
     if (env->topics)
-        agg->level = open_level(s, w, env->topics);
-    agg->is_of_leader = !env->follows;
+        agg->level = find_open_level(s, w, env->topics);
+    agg->is_of_leader = !env->is_follower;
     free_window(w);
     env->publish(env->ctx, agg->topic, agg);
     kap_event_unref(agg);
 }
 
-static struct kap_str tag_of(const struct kap_event *ev, struct kap_str key)
+static struct kap_str get_tag(const struct kap_event *ev, struct kap_str key)
 {
     const struct kap_str *value = ev->tags ? kap_tags_get(ev->tags, kap_sym(key)) : NULL;
     return value ? *value : KAP_STR("");
 }
 
-static const struct kap_tags *group_tags(const struct options *o, const struct kap_event *ev)
+static const struct kap_tags *make_group_tags(const struct options *o, const struct kap_event *ev)
 {
     struct kap_tag *tags = KAP_ARRAY(struct kap_tag, o->group_by.n + 1);
     for (size_t i = 0; i < o->group_by.n; i++)
-        tags[i] = (struct kap_tag){ kap_sym(o->group_by.v[i]), tag_of(ev, o->group_by.v[i]) };
+        tags[i] = (struct kap_tag){ kap_sym(o->group_by.v[i]), get_tag(ev, o->group_by.v[i]) };
     const struct kap_tags *set = kap_tags_new(tags, o->group_by.n);
     kap_free(tags);
     return set;
 }
 
-static void add_group(const struct options *o, const struct kap_event *ev, struct kap_buf *out)
+static void write_group_name(const struct options *o, const struct kap_event *ev, struct kap_buf *out)
 {
     for (size_t i = 0; i < o->group_by.n; i++) {
-        const struct kap_str value = tag_of(ev, o->group_by.v[i]);
+        const struct kap_str value = get_tag(ev, o->group_by.v[i]);
         kap_buf_addf(out, "%s%.*s=%.*s", i ? "," : "", KAP_STR_ARG(o->group_by.v[i]), KAP_STR_ARG(value));
     }
 }
 
-static void note_alert(struct state *s, struct kap_str group, struct kap_str id)
+static void add_open_id(struct state *s, struct kap_str group, struct kap_str id)
 {
-    struct kap_map *ids = kap_map_get(s->alerts, group);
+    struct kap_map *ids = kap_map_get(s->open_ids, group);
     if (!ids)
-        (void)kap_map_put(s->alerts, group, ids = kap_map_new());
+        (void)kap_map_put(s->open_ids, group, ids = kap_map_new());
     (void)kap_map_put(ids, id, s);
 }
 
-struct recalling {
+struct restore_context {
     const struct options *o;
     struct state *s;
 };
 
-static void recall_alert(void *ctx, const struct kap_event *ev)
+static void restore_open_id(void *ctx, const struct kap_event *ev)
 {
-    const struct recalling *r = ctx;
+    const struct restore_context *r = ctx;
     KAP_AUTO_BUF struct kap_buf group = { 0 };
-    add_group(r->o, ev, &group);
-    note_alert(r->s, kap_buf_str(&group), ev->id);
+    write_group_name(r->o, ev, &group);
+    add_open_id(r->s, kap_buf_str(&group), ev->id);
 }
 
-static struct window *window_of(const struct options *o, struct state *s, const struct kap_event *ev, int64_t now_ns)
+static struct window *get_or_open_window(const struct options *o, struct state *s, const struct kap_event *ev,
+                                         int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf group = { 0 };
-    add_group(o, ev, &group);
+    write_group_name(o, ev, &group);
     if (!s->windows)
         s->windows = kap_map_new();
     struct window *w = kap_map_get(s->windows, kap_buf_str(&group));
@@ -257,7 +258,7 @@ static struct window *window_of(const struct options *o, struct state *s, const 
         return w;
     w = KAP_NEW(struct window);
     w->group = kap_strndup(group.n ? group.p : "", group.n);
-    w->tags = group_tags(o, ev);
+    w->tags = make_group_tags(o, ev);
     w->due_ns = now_ns + o->interval_ns;
     *(s->last ? &s->last->next : &s->first) = w;
     s->last = w;
@@ -269,38 +270,38 @@ static void add_event(struct state *s, struct window *w, struct kap_event *ev)
 {
     KAP_GROW(w->events, w->cap, w->n + 1);
     w->events[w->n++] = kap_event_ref(ev);
-    s->n++;
+    s->nevents++;
 }
 
-static int64_t collect(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
-                       int64_t now_ns)
+static int64_t collect_event(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
+                             int64_t now_ns)
 {
     const struct options *o = options;
     struct state *s = state;
-    struct window *w = window_of(o, s, ev, now_ns);
-    if (!s->alerts) {
-        s->alerts = kap_map_new();
+    struct window *w = get_or_open_window(o, s, ev, now_ns);
+    if (!s->open_ids) {
+        s->open_ids = kap_map_new();
         if (env->topics) /* alerts may be open since before the start, or a change of the handler */
-            kap_topics_each_sent(env->topics, ev->topic, o, recall_alert, &(struct recalling){ o, s });
+            kap_topics_each_sent(env->topics, ev->topic, o, restore_open_id, &(struct restore_context){ o, s });
     }
     if (ev->level != KAP_LEVEL_OK)
-        note_alert(s, kap_str(w->group), ev->id);
+        add_open_id(s, kap_str(w->group), ev->id);
     add_event(s, w, ev);
-    if (s->n >= MAX_EVENTS)
-        flush(o, s, env);
+    if (s->nevents >= MAX_EVENTS)
+        close_oldest_window(o, s, env);
     return s->first ? s->first->due_ns : 0;
 }
 
-static int64_t tick(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns)
+static int64_t on_tick(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns)
 {
     struct state *s = state;
     while (s->first && s->first->due_ns <= now_ns) {
-        if (!env->follows || now_ns == INT64_MAX)
-            flush(options, s, env);
+        if (!env->is_follower || now_ns == INT64_MAX)
+            close_oldest_window(options, s, env);
         else if (now_ns - s->first->due_ns > STALE_NS)
-            free_window(take_out(s, s->first));
+            free_window(unlink_window(s, s->first));
         else
-            return now_ns + LEADS_NS;
+            return now_ns + LEADER_CHECK_NS;
     }
     return s->first ? s->first->due_ns : 0;
 }
@@ -308,22 +309,22 @@ static int64_t tick(const void *options, void *state, const struct kap_handler_e
 static bool is_result_of(const struct options *o, const struct window *w, const struct kap_event *ev)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    return kap_str_eq(ev->id, event_id(o, w, arena)) &&
+    return kap_str_eq(ev->id, make_result_id(o, w, arena)) &&
            kap_str_is(ev->node, kap_arena_printf(arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
 }
 
 /* Events with a later time than the result were logged after the leader had ended the interval. They begin the next one. */
-static void published(const void *options, void *state, const struct kap_event *ev, int64_t now_ns)
+static void on_leader_published(const void *options, void *state, const struct kap_event *ev, int64_t now_ns)
 {
     const struct options *o = options;
     struct state *s = state;
     struct window *w = s->windows && kap_str_eq(ev->topic, o->topic) ? kap_map_get(s->windows, ev->group) : NULL;
     if (!w || !is_result_of(o, w, ev))
         return;
-    (void)take_out(s, w);
+    (void)unlink_window(s, w);
     for (size_t i = 0; i < w->n; i++)
         if (w->events[i]->time_ns > ev->time_ns)
-            add_event(s, window_of(o, s, w->events[i], now_ns), w->events[i]);
+            add_event(s, get_or_open_window(o, s, w->events[i], now_ns), w->events[i]);
     free_window(w);
 }
 
@@ -337,7 +338,7 @@ static void each_collected(const void *options, const void *state,
             fn(ctx, w->events[i], w->due_ns - o->interval_ns);
 }
 
-static void state_close(void *state)
+static void free_state(void *state)
 {
     struct state *s = state;
     while (s->first) {
@@ -346,9 +347,9 @@ static void state_close(void *state)
         free_window(w);
     }
     void *ids;
-    for (size_t i = 0; s->alerts && kap_map_next(s->alerts, &i, NULL, &ids);)
+    for (size_t i = 0; s->open_ids && kap_map_next(s->open_ids, &i, NULL, &ids);)
         kap_map_free(ids);
-    kap_map_free(s->alerts);
+    kap_map_free(s->open_ids);
     kap_map_free(s->windows);
 }
 
@@ -368,16 +369,16 @@ const struct kap_handler_type kap_handler_aggregate = {
     .kind = "aggregate",
     .doc = "Collects the events of a topic for a while, and publishes one event for all of them on another topic.",
     .options_size = sizeof(struct options),
-    .literal = true,
-    .init = init,
+    .has_literal_options = true,
+    .init = init_options,
     .props = props,
     .options_shown = "alert.AggregateHandlerConfig",
-    .check = check,
+    .check = check_options,
     .internal = true,
     .state_size = sizeof(struct state),
-    .collect = collect,
-    .tick = tick,
-    .published = published,
+    .collect = collect_event,
+    .tick = on_tick,
+    .on_published = on_leader_published,
     .each_collected = each_collected,
-    .state_close = state_close,
+    .state_close = free_state,
 };

@@ -47,22 +47,22 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
-static enum kap_status write_list(const struct kap_rendering *r, const char *key, struct kap_strings texts)
+static enum kap_status write_rendered_list(const struct kap_rendering *r, const char *key, struct kap_strings texts)
 {
     kap_json_key(r->j, key);
     kap_json_array(r->j);
@@ -89,7 +89,7 @@ static void write_tags(const struct kap_rendering *r)
 static enum kap_status write_alert(const struct kap_rendering *r, const struct options *o, const struct config *c)
 {
     static const char *const severities[] = { "ok", "informational", "warning", "critical" };
-    const struct kap_strings by_name = { (struct kap_str[]){ KAP_STR("{{ .Name }}") }, 1 };
+    const struct kap_strings default_services = { (struct kap_str[]){ KAP_STR("{{ .Name }}") }, 1 };
     int64_t timeout_ns = o->timeout_ns ? o->timeout_ns : c->timeout_ns;
     if (timeout_ns == 0)
         timeout_ns = 24 * KAP_HOUR;
@@ -103,7 +103,7 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
         kap_json_object_end(r->j);
     }
     if (o->correlated.n)
-        KAP_TRY(write_list(r, "correlate", o->correlated));
+        KAP_TRY(write_rendered_list(r, "correlate", o->correlated));
     KAP_TRY(kap_render_member(r, "environment", kap_or(o->environment, c->environment), SIZE_MAX));
     KAP_TRY(kap_render_member(r, "event", kap_or(o->event, KAP_STR("{{ .ID }}")), SIZE_MAX));
     KAP_TRY(kap_render_member(r, "group", kap_or(o->group, KAP_STR("{{ .Group }}")), SIZE_MAX));
@@ -111,7 +111,7 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     kap_json_key(r->j, "rawData");
     kap_json_raw(r->j, kap_event_data_text(r->ev, r->arena));
     KAP_TRY(kap_render_member(r, "resource", kap_or(o->resource, KAP_STR("{{ .Name }}")), SIZE_MAX));
-    KAP_TRY(write_list(r, "service", o->services.n ? o->services : by_name));
+    KAP_TRY(write_rendered_list(r, "service", o->services.n ? o->services : default_services));
     kap_json_member_str(r->j, "severity", kap_str(severities[r->ev->level]));
     write_tags(r);
     kap_json_member_str(r->j, "text", r->ev->message);
@@ -119,15 +119,15 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     return kap_render_member(r, "value", o->value, SIZE_MAX);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     KAP_AUTO_BODY struct kap_body body;
     const struct kap_rendering r = { kap_body_begin(&body), ev, env, arena, err };
     KAP_TRY(write_alert(&r, o, c));
-    KAP_TRY(kap_body_post(&body, arena, kap_url_join(arena, c->url, KAP_STR("alert")), ret));
+    KAP_TRY(kap_body_make_request(&body, arena, kap_url_join(arena, c->url, KAP_STR("alert")), ret));
     const struct kap_str prefix = kap_or(kap_or(o->token_prefix, c->token_prefix), KAP_STR("Bearer"));
     const struct kap_str token = kap_or(o->token, c->token);
     ret->headers = kap_json_headers(
@@ -136,7 +136,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     return KAP_OK;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "resource", NULL, "\"testResource\"" },
     { "event", NULL, "\"testEvent\"" },
     { "environment", NULL, NULL },
@@ -150,7 +150,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -162,16 +162,16 @@ const struct kap_handler_type kap_handler_alerta = {
     .doc = "Sends each event to Alerta.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
-    .inline_failed = "failed to create Alerta handler",
+    .check = check_options,
+    .inline_error_prefix = "failed to create Alerta handler",
     .section = "alerta",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
     .error_member = "message",
 };

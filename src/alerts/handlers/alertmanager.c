@@ -11,7 +11,7 @@
  * alerts of the levels that were sent before. Alertmanager ends an alert without updates after some minutes, unless
  * it has an end time; this one lasts until its recovery. */
 
-#define LASTS_NS (365 * 24 * KAP_HOUR) /* unless a timeout is given */
+#define DEFAULT_LIFETIME_NS (365 * 24 * KAP_HOUR) /* unless a timeout is given */
 
 struct options {
     struct kap_str url, alert_name;
@@ -47,24 +47,24 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("http://localhost:9093");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
 /* Names have letters, digits and '_', and begin with no digit. Empty values are no labels. */
-static void set(struct kap_pairs *labels, struct kap_arena *arena, struct kap_str name, struct kap_str value)
+static void set_label(struct kap_pairs *labels, struct kap_arena *arena, struct kap_str name, struct kap_str value)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     for (size_t i = 0; i < name.n; i++) {
@@ -86,12 +86,12 @@ static enum kap_status add_rendered(const struct kap_rendering *r, const struct 
         struct kap_str s = kap_buf_str(&text);
         if (from->v[i].value.type == KAP_STRING)
             KAP_TRY(kap_event_render(from->v[i].key.p, from->v[i].value.s, r->ev, r->env, r->arena, &s, r->err));
-        set(to, r->arena, from->v[i].key, s);
+        set_label(to, r->arena, from->v[i].key, s);
     }
     return KAP_OK;
 }
 
-static void write_texts(struct kap_json *j, const char *key, const struct kap_pairs *p)
+static void write_string_map(struct kap_json *j, const char *key, const struct kap_pairs *p)
 {
     kap_json_key(j, key);
     kap_json_object(j);
@@ -114,16 +114,16 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     struct kap_pairs labels = { 0 }, annotations = { 0 };
     ev.level = level;
     for (uint32_t i = 0; i < ev.tags->n; i++)
-        set(&labels, r->arena, kap_sym_str(ev.tags->v[i].key), ev.tags->v[i].val);
-    set(&labels, r->arena, KAP_STR("alertname"), kap_or(o->alert_name, kap_or(ev.task, ev.id)));
-    set(&labels, r->arena, KAP_STR("alert_id"), ev.id);
+        set_label(&labels, r->arena, kap_sym_str(ev.tags->v[i].key), ev.tags->v[i].val);
+    set_label(&labels, r->arena, KAP_STR("alertname"), kap_or(o->alert_name, kap_or(ev.task, ev.id)));
+    set_label(&labels, r->arena, KAP_STR("alert_id"), ev.id);
     KAP_TRY(add_rendered(&at_level, &o->labels, &labels));
-    set(&labels, r->arena, KAP_STR("severity"), kap_str(severities[level]));
-    set(&annotations, r->arena, KAP_STR("summary"), ev.message);
+    set_label(&labels, r->arena, KAP_STR("severity"), kap_str(severities[level]));
+    set_label(&annotations, r->arena, KAP_STR("summary"), ev.message);
     KAP_TRY(add_rendered(r, &o->annotations, &annotations));
     kap_json_object(r->j);
-    write_texts(r->j, "labels", &labels);
-    write_texts(r->j, "annotations", &annotations);
+    write_string_map(r->j, "labels", &labels);
+    write_string_map(r->j, "annotations", &annotations);
     kap_json_member_time(r->j, "startsAt", s.from_ns);
     kap_json_member_time(r->j, "endsAt", s.to_ns);
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
@@ -133,8 +133,8 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     return KAP_OK;
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -142,17 +142,17 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     struct kap_json j;
     const struct kap_rendering r = { &j, ev, env, arena, err };
     const int64_t now = kap_clock_wall(&kap_clock_system), at = KAP_MIN(ev->time_ns, now);
-    const int64_t lasts = o->timeout_ns ? o->timeout_ns : c->timeout_ns ? c->timeout_ns : LASTS_NS;
+    const int64_t lifetime_ns = o->timeout_ns ? o->timeout_ns : c->timeout_ns ? c->timeout_ns : DEFAULT_LIFETIME_NS;
     const int64_t from = at - KAP_MAX(ev->duration_ns, 0);
     const struct kap_str url = kap_or(o->url, c->url);
-    const unsigned ended = kap_topics_find_levels_to_end(env->topics, ev, env->links.handler);
+    const unsigned levels_to_end = kap_topics_find_levels_to_end(env->topics, ev, env->links.handler);
     kap_json_init(&j, &text, false);
     kap_json_array(&j);
     for (enum kap_level level = KAP_LEVEL_INFO; level <= KAP_LEVEL_CRITICAL; level++)
-        if (ended & 1U << level)
+        if (levels_to_end & 1U << level)
             KAP_TRY(write_alert(&r, o, level, (struct span){ from, at }));
     if (ev->level != KAP_LEVEL_OK)
-        KAP_TRY(write_alert(&r, o, ev->level, (struct span){ from, now + lasts }));
+        KAP_TRY(write_alert(&r, o, ev->level, (struct span){ from, now + lifetime_ns }));
     kap_json_array_end(&j);
     ret->url = kap_url_join(arena, url, KAP_STR("api/v2/alerts"));
     ret->body = kap_arena_str(arena, kap_buf_str(&text));
@@ -164,7 +164,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     return KAP_OK;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"testAlertID\"" },
     { "alert_name", "alert-name", "\"testAlert\"" },
     { "message", ".message", "\"test Alertmanager message\"" },
@@ -172,7 +172,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -185,16 +185,16 @@ const struct kap_handler_type kap_handler_alertmanager = {
     .doc = "Sends alerts to Prometheus Alertmanager, and ends them on recovery.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "alertmanager",
     .url_gets_secrets = true,
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
     .error_member = "message",
 };

@@ -35,31 +35,31 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://api.bigpanda.io/data/v2/alerts");
     ((struct config *)config)->auto_attributes = KAP_STR("tags,fields");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
-static void set(struct kap_pairs *p, struct kap_arena *arena, const char *key, struct kap_str v)
+static void set_attribute(struct kap_pairs *p, struct kap_arena *arena, const char *key, struct kap_str v)
 {
     if (v.n)
         kap_pairs_set(p, arena, kap_str(key), kap_value_s(v));
 }
 
 /* Without the entities that templates make of '"', '&', '\'', '+', '<' and '>'. */
-static struct kap_str plain_text(struct kap_str html, struct kap_arena *arena)
+static struct kap_str decode_entities(struct kap_str html, struct kap_arena *arena)
 {
     static const char *const entities[] = { "&#34;", "&amp;", "&#39;", "&#43;", "&lt;", "&gt;" };
     char *text = kap_arena_raw(arena, html.n + 1), *to = text;
@@ -75,32 +75,33 @@ static struct kap_str plain_text(struct kap_str html, struct kap_arena *arena)
 }
 
 /* A tag or field called "status" says nothing about the alert, and BigPanda refuses what it does not know there. */
-static void set_found(struct kap_pairs *p, struct kap_arena *arena, struct kap_str key, struct kap_str value)
+static void set_unless_reserved(struct kap_pairs *p, struct kap_arena *arena, struct kap_str key, struct kap_str value)
 {
     if (!kap_str_is(key, "status") && !kap_str_is(key, "timestamp") && !kap_str_is(key, "app_key"))
         kap_pairs_set(p, arena, key, kap_value_s(value));
 }
 
-static void set_automatic(struct kap_pairs *p, const struct config *c, const struct kap_event *ev,
-                          struct kap_arena *arena)
+static void add_auto_attributes(struct kap_pairs *p, const struct config *c, const struct kap_event *ev,
+                                struct kap_arena *arena)
 {
     if (strcasestr(c->auto_attributes.p, "tags"))
         for (uint32_t i = 0; i < ev->tags->n; i++)
-            set_found(p, arena, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
+            set_unless_reserved(p, arena, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
     for (size_t i = 0; strcasestr(c->auto_attributes.p, "fields") && i < ev->nfields; i++) {
         const struct kap_pair field = { kap_sym_str(ev->fields[i].key), ev->fields[i].v };
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         kap_pair_text(&field, &text);
-        set_found(p, arena, field.key, kap_buf_str(&text));
+        set_unless_reserved(p, arena, field.key, kap_buf_str(&text));
     }
 }
 
-static enum kap_status set_own(struct kap_pairs *p, const struct options *o, const struct kap_event *ev,
-                               const struct kap_handler_env *env, struct kap_arena *arena, struct kap_error *err)
+static enum kap_status add_option_attributes(struct kap_pairs *p, const struct options *o, const struct kap_event *ev,
+                                             const struct kap_handler_env *env, struct kap_arena *arena,
+                                             struct kap_error *err)
 {
     struct kap_str host;
     KAP_TRY(kap_event_render("host", o->host, ev, env, arena, &host, err));
-    set(p, arena, "host", host);
+    set_attribute(p, arena, "host", host);
     for (size_t i = 0; i < o->attributes.n; i++) {
         const struct kap_pair *a = &o->attributes.v[i];
         KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -113,42 +114,43 @@ static enum kap_status set_own(struct kap_pairs *p, const struct options *o, con
     return KAP_OK;
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     static const char *const statuses[] = { "ok", "ok", "warning", "critical" };
     const struct options *o = options;
     const struct config *c = env->config;
     struct kap_pairs p = { 0 };
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    set(&p, arena, "description", ev->message);
+    set_attribute(&p, arena, "description", ev->message);
     /* Details are HTML, and BigPanda shows plain text. The default ones are the whole event as JSON: of no use there. */
-    const struct kap_str details = plain_text(kap_event_details(ev, arena), arena);
+    const struct kap_str details = decode_entities(kap_event_get_details(ev, arena), arena);
     if (!kap_str_has_prefix(details, KAP_STR("{")))
-        set(&p, arena, "details", details);
-    set(&p, arena, "check", ev->id);
-    set(&p, arena, "task", kap_str(kap_arena_printf(arena, "%.*s:%.*s", KAP_STR_ARG(ev->task), KAP_STR_ARG(ev->name))));
+        set_attribute(&p, arena, "details", details);
+    set_attribute(&p, arena, "check", ev->id);
+    set_attribute(&p, arena, "task",
+                  kap_str(kap_arena_printf(arena, "%.*s:%.*s", KAP_STR_ARG(ev->task), KAP_STR_ARG(ev->name))));
     kap_pairs_set(&p, arena, KAP_STR("timestamp"), kap_value_i(ev->time_ns / 1000000000));
-    set(&p, arena, "status", kap_str(statuses[ev->level]));
-    set(&p, arena, "primary_property", o->primary_property);
-    set(&p, arena, "secondary_property", o->secondary_property);
+    set_attribute(&p, arena, "status", kap_str(statuses[ev->level]));
+    set_attribute(&p, arena, "primary_property", o->primary_property);
+    set_attribute(&p, arena, "secondary_property", o->secondary_property);
     kap_pairs_set(&p, arena, KAP_STR("app_key"), kap_value_s(kap_or(o->app_key, c->app_key)));
-    set(&p, arena, "kapacitor_alert", links.page);
-    set_automatic(&p, c, ev, arena);
-    KAP_TRY(set_own(&p, o, ev, env, arena, err));
+    set_attribute(&p, arena, "kapacitor_alert", links.page);
+    add_auto_attributes(&p, c, ev, arena);
+    KAP_TRY(add_option_attributes(&p, o, ev, env, arena, err));
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     for (size_t i = 0; i < p.n; i++) {
         kap_json_keyn(j, p.v[i].key);
         kap_pair_json(&p.v[i], j);
     }
-    KAP_TRY(kap_body_post(&body, arena, kap_or(o->url, c->url), ret));
+    KAP_TRY(kap_body_make_request(&body, arena, kap_or(o->url, c->url), ret));
     ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
     ret->skip_verify = c->insecure_skip_verify;
     return KAP_OK;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "app_key", "app-key", NULL },
     { "message", ".message", "\"test bigpanda message\"" },
     { "level", ".level", "\"CRITICAL\"" },
@@ -165,15 +167,15 @@ const struct kap_handler_type kap_handler_bigpanda = {
     .doc = "Sends each event to BigPanda.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "bigpanda",
     .url_gets_secrets = true,
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
+    .tests = test_params,
+    .build = build_request,
     .error_member = "error",
 };

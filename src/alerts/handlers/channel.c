@@ -9,17 +9,17 @@
 
 #include <poll.h>
 
-enum { CHUNK = 4096, CANCEL_CHECK_MS = 100 };
+enum { READ_BYTES = 4096, CANCEL_CHECK_MS = 100 };
 
 #define CANCELLED "the server is stopping"
 
 struct kap_channel {
     CURL *easy;
     curl_socket_t fd;
-    int64_t until_ns;
+    int64_t deadline_ns;
     const atomic_bool *cancel;
-    struct kap_buf in; /* received; unread from `at` on */
-    size_t at;
+    struct kap_buf in; /* received; unread from `read_offset` on */
+    size_t read_offset;
 };
 
 static bool is_cancelled(const struct kap_channel *c)
@@ -27,9 +27,9 @@ static bool is_cancelled(const struct kap_channel *c)
     return (c->cancel && atomic_load(c->cancel)) || kap_stop_is_overdue();
 }
 
-static enum kap_status wait_for(const struct kap_channel *c, short events, struct kap_error *err)
+static enum kap_status wait_for_socket(const struct kap_channel *c, short events, struct kap_error *err)
 {
-    const int64_t left_ms = (c->until_ns - kap_clock_mono(&kap_clock_system)) / KAP_MS;
+    const int64_t left_ms = (c->deadline_ns - kap_clock_mono(&kap_clock_system)) / KAP_MS;
     struct pollfd p = { .fd = c->fd, .events = events };
     if (left_ms <= 0)
         return kap_fail(err, KAP_ETIMEOUT, "no response in time");
@@ -45,7 +45,7 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
         size_t n = 0;
         const CURLcode code = curl_easy_send(c->easy, data.p, data.n, &n);
         if (code == CURLE_AGAIN)
-            KAP_TRY(wait_for(c, POLLOUT, err));
+            KAP_TRY(wait_for_socket(c, POLLOUT, err));
         else if (code != CURLE_OK)
             return kap_fail(err, KAP_EIO, "%s", curl_easy_strerror(code));
         data = kap_strn(data.p + n, data.n - n);
@@ -54,16 +54,16 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
 }
 
 /* The time limit also holds for a server that sends without a pause. */
-static enum kap_status receive(struct kap_channel *c, struct kap_error *err)
+static enum kap_status refill_input(struct kap_channel *c, struct kap_error *err)
 {
     size_t got = 0;
     kap_buf_reset(&c->in);
-    c->at = 0;
-    if (kap_clock_mono(&kap_clock_system) > c->until_ns)
+    c->read_offset = 0;
+    if (kap_clock_mono(&kap_clock_system) > c->deadline_ns)
         return kap_fail(err, KAP_ETIMEOUT, "no response in time");
-    const CURLcode code = curl_easy_recv(c->easy, kap_buf_reserve(&c->in, CHUNK), CHUNK, &got);
+    const CURLcode code = curl_easy_recv(c->easy, kap_buf_reserve(&c->in, READ_BYTES), READ_BYTES, &got);
     if (code == CURLE_AGAIN)
-        return wait_for(c, POLLIN, err);
+        return wait_for_socket(c, POLLIN, err);
     if (code != CURLE_OK || got == 0)
         return kap_fail(err, KAP_EIO, "%s", code ? curl_easy_strerror(code) : "the server closed the connection");
     c->in.n = got;
@@ -73,27 +73,27 @@ static enum kap_status receive(struct kap_channel *c, struct kap_error *err)
 enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, struct kap_error *err)
 {
     for (char *next = to; n;) {
-        const size_t part = KAP_MIN(c->in.n - c->at, n);
+        const size_t part = KAP_MIN(c->in.n - c->read_offset, n);
         if (part == 0) {
-            KAP_TRY(receive(c, err));
+            KAP_TRY(refill_input(c, err));
             continue;
         }
-        memcpy(next, c->in.p + c->at, part);
-        c->at += part;
+        memcpy(next, c->in.p + c->read_offset, part);
+        c->read_offset += part;
         next += part;
         n -= part;
     }
     return KAP_OK;
 }
 
-static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+static int on_progress(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     return is_cancelled(ctx);
 }
 
-static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
+static void set_curl_options(struct kap_channel *c, const struct kap_channel_options *o)
 {
-    KAP_AUTO_FREE char *url = kap_asprintf("%s://%s", o->tls ? "https" : "http", o->address);
+    KAP_AUTO_FREE char *url = kap_asprintf("%s://%s", o->uses_tls ? "https" : "http", o->address);
     CURL *e = c->easy;
     if (o->is_http) {
         kap_http_url(e, kap_str(url));
@@ -110,7 +110,7 @@ static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
     curl_easy_setopt(e, CURLOPT_CONNECT_ONLY, 1L);
     curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)(o->timeout_ns / KAP_MS));
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_cancel);
+    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, c);
 }
 
@@ -120,11 +120,11 @@ enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap
     struct kap_channel *c = KAP_NEW(struct kap_channel);
     *c = (struct kap_channel){ .easy = curl_easy_init(),
                                .fd = CURL_SOCKET_BAD,
-                               .until_ns = kap_clock_mono(&kap_clock_system) + o->timeout_ns,
+                               .deadline_ns = kap_clock_mono(&kap_clock_system) + o->timeout_ns,
                                .cancel = o->cancel };
     CURLcode code = CURLE_FAILED_INIT;
     if (c->easy) {
-        set_up(c, o);
+        set_curl_options(c, o);
         curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, why);
         code = curl_easy_perform(c->easy);
         curl_easy_getinfo(c->easy, CURLINFO_ACTIVESOCKET, &c->fd);
@@ -140,14 +140,14 @@ enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap
     return kap_fail(err, KAP_EIO, "%s", *why ? why : curl_easy_strerror(code));
 }
 
-void kap_channel_commit(struct kap_channel *c)
+void kap_channel_disable_cancel(struct kap_channel *c)
 {
     c->cancel = NULL;
 }
 
-void kap_channel_renew_limit(struct kap_channel *c, int64_t timeout_ns)
+void kap_channel_renew_deadline(struct kap_channel *c, int64_t timeout_ns)
 {
-    c->until_ns = kap_clock_mono(&kap_clock_system) + timeout_ns;
+    c->deadline_ns = kap_clock_mono(&kap_clock_system) + timeout_ns;
 }
 
 int kap_channel_socket(const struct kap_channel *c)

@@ -13,7 +13,7 @@ struct kap_channel;
 
 struct kap_channel_options {
     const char *address; /* "host:port" or "[::1]:port" */
-    bool tls;
+    bool uses_tls;
     bool is_http; /* HTTP is spoken first, so the proxies and the blocked addresses of HTTP apply */
     const char *ca_file, *cert_file, *key_file; /* NULL: the system's, none */
     bool skip_verify;
@@ -27,9 +27,9 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
 /* Exactly n bytes. */
 enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, struct kap_error *err);
 /* From here on only the time limit ends a wait. A message that is cancelled after it has left would be sent twice. */
-void kap_channel_commit(struct kap_channel *c);
+void kap_channel_disable_cancel(struct kap_channel *c);
 /* Begins a new time limit, for the next exchange on a connection that is kept. */
-void kap_channel_renew_limit(struct kap_channel *c, int64_t timeout_ns);
+void kap_channel_renew_deadline(struct kap_channel *c, int64_t timeout_ns);
 int kap_channel_socket(const struct kap_channel *c);
 
 #endif

@@ -34,25 +34,25 @@ const struct kap_prop kap_chat_config_props[] = {
 
 void kap_chat_init(void *options)
 {
-    kap_props_empty(options, kap_chat_props);
+    kap_props_init_strings(options, kap_chat_props);
 }
 
 void kap_chat_config_init(void *config)
 {
-    kap_props_empty(config, kap_chat_config_props);
+    kap_props_init_strings(config, kap_chat_config_props);
     ((struct kap_chat_config *)config)->username = KAP_STR("kapacitor");
 }
 
 /* A space of no width parts a name from its "@". Both services take Slack's "<https://example.com|text>" as well. */
-static const struct kap_markup_escape marks[] = { { "@all", "@\xe2\x80\x8b" },
-                                                  { "@channel", "@\xe2\x80\x8b" },
-                                                  { "@here", "@\xe2\x80\x8b" },
-                                                  { "@everyone", "@\xe2\x80\x8b" },
-                                                  { "<", "\xe2\x80\xb9" },
-                                                  KAP_MARKDOWN_MARKS,
-                                                  { 0 } };
+static const struct kap_markup_escape escapes[] = { { "@all", "@\xe2\x80\x8b" },
+                                                    { "@channel", "@\xe2\x80\x8b" },
+                                                    { "@here", "@\xe2\x80\x8b" },
+                                                    { "@everyone", "@\xe2\x80\x8b" },
+                                                    { "<", "\xe2\x80\xb9" },
+                                                    KAP_MARKDOWN_MARKS,
+                                                    { 0 } };
 
-static void add(struct kap_json *j, const char *key, struct kap_str value)
+static void write_if_not_empty(struct kap_json *j, const char *key, struct kap_str value)
 {
     if (value.n)
         kap_json_member_str(j, key, value);
@@ -69,13 +69,13 @@ enum kap_status kap_chat_build(const struct kap_chat *chat, const void *options,
         return kap_fail(err, KAP_EINVAL, "%s: no url is given", chat->name);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    add(j, "channel", kap_or(o->channel, c->channel));
-    add(j, chat->username, kap_or(o->username, c->username));
-    add(j, icon.n && icon.p[0] == ':' ? chat->emoji : chat->picture, icon);
+    write_if_not_empty(j, "channel", kap_or(o->channel, c->channel));
+    write_if_not_empty(j, chat->username_key, kap_or(o->username, c->username));
+    write_if_not_empty(j, icon.n && icon.p[0] == ':' ? chat->emoji_key : chat->picture_key, icon);
     const struct kap_str message =
-        kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, marks, chat->text_chars, arena).whole;
-    kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->text_chars, arena));
-    KAP_TRY(kap_body_post(&body, arena, url, ret));
+        kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, escapes, chat->max_text_chars, arena).whole;
+    kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->max_text_chars, arena));
+    KAP_TRY(kap_body_make_request(&body, arena, url, ret));
     ret->skip_verify = c->insecure_skip_verify;
     return KAP_OK;
 }

@@ -15,8 +15,8 @@ struct kap_chat_config {
 };
 
 struct kap_chat { /* what a service calls it, and takes */
-    const char *name, *username, *emoji, *picture;
-    size_t text_chars;
+    const char *name, *username_key, *emoji_key, *picture_key;
+    size_t max_text_chars;
 };
 
 extern const struct kap_prop kap_chat_props[], kap_chat_config_props[];

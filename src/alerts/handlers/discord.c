@@ -40,55 +40,55 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->is_default = true;
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
-static int64_t color_of(enum kap_level l)
+static int64_t get_level_color(enum kap_level l)
 {
     return l == KAP_LEVEL_CRITICAL ? 0xF95F53 : l == KAP_LEVEL_WARNING ? 0xF48D38 : 0x7A65F2;
 }
 
 /* Discord refuses a name of no characters. The reference sends all members, so they stay where it gets along with them. */
-static void write_member(struct kap_json *j, const char *key, struct kap_str value, bool all)
+static void write_field(struct kap_json *j, const char *key, struct kap_str value, bool keep_empty)
 {
-    if (all || value.n)
+    if (keep_empty || value.n)
         kap_json_member_str(j, key, value);
 }
 
-static const struct kap_markup_escape marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_markup_escape escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
 
 static void write_embed(struct kap_json *j, const struct kap_handler_env *env, struct kap_str title,
-                        const struct kap_event *ev, bool all, struct kap_arena *arena)
+                        const struct kap_event *ev, bool keep_empty, struct kap_arena *arena)
 {
     const struct config *c = env->config;
-    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, marks, TEXT_CHARS, arena).whole;
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, escapes, TEXT_CHARS, arena).whole;
     kap_json_object(j);
-    kap_json_member_i64(j, "color", color_of(ev->level));
-    write_member(j, "title", kap_cut(kap_event_text(ev, title, marks, arena), TITLE_CHARS, arena), all);
+    kap_json_member_i64(j, "color", get_level_color(ev->level));
+    write_field(j, "title", kap_cut(kap_event_escape_text(ev, title, escapes, arena), TITLE_CHARS, arena), keep_empty);
     kap_json_member_str(j, "description", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, TEXT_CHARS, arena));
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (c->timestamp)
         kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05Z07:00"));
-    write_member(j, "timestamp", kap_buf_str(&time), all);
+    write_field(j, "timestamp", kap_buf_str(&time), keep_empty);
     kap_json_object_end(j);
 }
 
 /* A webhook's URL as Discord shows it has no version, and leads to one that returns pauses in milliseconds:
  * https://github.com/discord/discord-api-docs/issues/2360 */
-static struct kap_str with_version(struct kap_str url, struct kap_arena *arena)
+static struct kap_str add_api_version(struct kap_str url, struct kap_arena *arena)
 {
     static const char path[] = "/api/webhooks/";
     const char *at = memmem(url.p, url.n, path, strlen(path));
@@ -101,15 +101,15 @@ static struct kap_str with_version(struct kap_str url, struct kap_arena *arena)
 
 /* The answer comes when the message is saved, and says whether it is:
  * https://github.com/discord/discord-api-docs/issues/6750 */
-static struct kap_str with_wait(struct kap_str url, struct kap_arena *arena)
+static struct kap_str add_wait_parameter(struct kap_str url, struct kap_arena *arena)
 {
     if (memmem(url.p, url.n, "wait=", 5))
         return url;
     return kap_str(kap_arena_printf(arena, "%.*s%cwait=true", KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?'));
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -118,13 +118,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct kap_str username = kap_cut(kap_or(o->username, c->username), NAME_CHARS, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    write_member(j, "avatar_url", kap_or(o->avatar_url, c->avatar_url), username.n);
+    write_field(j, "avatar_url", kap_or(o->avatar_url, c->avatar_url), username.n);
     kap_json_key(j, "embeds");
     kap_json_array(j);
     write_embed(j, env, title, ev, username.n, arena);
     kap_json_array_end(j);
-    write_member(j, "username", username, false);
-    KAP_TRY(kap_body_post(&body, arena, with_wait(with_version(c->url, arena), arena), ret));
+    write_field(j, "username", username, false);
+    KAP_TRY(kap_body_make_request(&body, arena, add_wait_parameter(add_api_version(c->url, arena), arena), ret));
     ret->skip_verify = c->insecure_skip_verify;
     ret->ca_file = c->ssl_ca.p;
     ret->cert_file = c->ssl_cert.p;
@@ -133,23 +133,23 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 }
 
 /* Some names are refused, as "discord bot", and pictures without a whole URL: the alert goes out without. */
-static bool amend(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+static bool amend_request(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
 {
-    static const char *const needless[] = { "username", "avatar_url" };
-    json_t *said = json_loadb(answer.p, answer.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
-    const json_t *errors = json_object_get(said, "errors");
+    static const char *const optional_keys[] = { "username", "avatar_url" };
+    json_t *parsed = json_loadb(response.p, response.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
+    const json_t *errors = json_object_get(parsed, "errors");
     bool changed = false;
-    for (size_t i = 0; status == 400 && i < KAP_COUNT(needless); i++)
-        if (json_object_get(errors, needless[i]) && json_object_del(body, needless[i]) == 0)
+    for (size_t i = 0; status == 400 && i < KAP_COUNT(optional_keys); i++)
+        if (json_object_get(errors, optional_keys[i]) && json_object_del(body, optional_keys[i]) == 0)
             changed = true;
     if (changed)
         kap_body_replace(out, body, arena);
-    json_decref(said);
+    json_decref(parsed);
     json_decref(body);
     return changed;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "workspace", NULL, NULL },
     { "message", ".message", "\"test discord message\"" },
     { "level", ".level", "\"INFO\"" },
@@ -161,7 +161,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "Must specify the Discord channel webhook URL" },
     { 0 },
 };
@@ -173,23 +173,23 @@ const struct kap_handler_type kap_handler_discord = {
     .doc = "Posts the message of each event to a Discord webhook.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
-    .inline_failed = "failed to create Discord handler",
+    .check = check_options,
+    .inline_error_prefix = "failed to create Discord handler",
     .section = "discord",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
+    .config_needs = required_keys,
+    .tests = test_params,
     .config_many = true,
     .global_is_changes_only = true,
     .config_name = "workspace",
-    .named_by = offsetof(struct options, workspace),
-    .build = build,
-    .wants_text = true,
+    .config_name_offset = offsetof(struct options, workspace),
+    .build = build_request,
+    .requires_message = true,
     .error_member = "message,errors",
     .pause_member = "retry_after",
-    .amend = amend,
+    .amend = amend_request,
 };

@@ -15,7 +15,7 @@
 
 #define OUTPUT_BYTES 4096 /* of what the program prints are kept for the message */
 #define TIMEOUT_NS (10 * KAP_MINUTE)
-#define LOOK_EVERY_MS 200
+#define POLL_INTERVAL_MS 200
 
 extern char **environ;
 
@@ -24,13 +24,13 @@ struct options {
     struct kap_strings args;
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
     ((struct options *)options)->prog = KAP_STR("");
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     struct options *o = options;
     KAP_TRY(kap_arg_text(&o->prog, arena, args, nargs, 0, "exec", err));
@@ -38,7 +38,7 @@ static enum kap_status args(void *options, struct kap_arena *arena, const struct
 }
 
 /* Starts it with its input and output connected to the two pipe ends. */
-static int spawn(const struct options *o, int in, int out, pid_t *pid, struct kap_arena *arena)
+static int spawn_program(const struct options *o, int in, int out, pid_t *pid, struct kap_arena *arena)
 {
     char **argv = KAP_ARENA_ARRAY(arena, char *, o->args.n + 2);
     argv[0] = kap_arena_strdup(arena, o->prog.p);
@@ -72,29 +72,30 @@ static int64_t mono_ns(void)
     return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-static bool has_ended(pid_t pid)
+static bool has_exited(pid_t pid)
 {
     siginfo_t how = { 0 };
     return waitid(P_PID, (id_t)pid, &how, WEXITED | WNOHANG | WNOWAIT) < 0 || how.si_pid == pid;
 }
 
-enum end { ENDED, TOO_LONG, STOPPED /* The stop of the server cannot wait longer. */ };
+enum wait_result { EXITED, TIMED_OUT, SERVER_STOPPING /* The stop of the server cannot wait longer. */ };
 
-static enum end await_exit(pid_t pid, int64_t until_ns)
+static enum wait_result await_exit(pid_t pid, int64_t until_ns)
 {
-    for (int64_t pause_ns = KAP_MS / 20; !has_ended(pid); pause_ns = KAP_MIN(2 * pause_ns, LOOK_EVERY_MS * KAP_MS)) {
+    for (int64_t pause_ns = KAP_MS / 20; !has_exited(pid);
+         pause_ns = KAP_MIN(2 * pause_ns, POLL_INTERVAL_MS * KAP_MS)) {
         if (mono_ns() >= until_ns)
-            return TOO_LONG;
+            return TIMED_OUT;
         if (kap_stop_is_overdue())
-            return STOPPED;
+            return SERVER_STOPPING;
         kap_sleep(pause_ns);
     }
-    return ENDED;
+    return EXITED;
 }
 
 /* Feeds the input and takes the output until the program has ended. It may close its output earlier, and a service that it has
  * started keeps it open. A stop of the server waits too, as a service manager kills the programs that the server leaves behind. */
-static enum end converse(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
+static enum wait_result communicate(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
 {
     const int64_t until_ns = mono_ns() + TIMEOUT_NS;
     for (;;) {
@@ -106,8 +107,8 @@ static enum end converse(pid_t pid, int *to, int from, struct kap_str input, str
         const int64_t left_ns = until_ns - mono_ns();
         if (left_ns <= 0 || kap_stop_is_overdue())
             break;
-        const int ready = poll(p, 2, (int)KAP_MIN(left_ns / KAP_MS + 1, LOOK_EVERY_MS));
-        if ((ready < 0 && errno != EINTR) || ((ready == 0 || output->n == OUTPUT_BYTES) && has_ended(pid)))
+        const int ready = poll(p, 2, (int)KAP_MIN(left_ns / KAP_MS + 1, POLL_INTERVAL_MS));
+        if ((ready < 0 && errno != EINTR) || ((ready == 0 || output->n == OUTPUT_BYTES) && has_exited(pid)))
             break;
         if (p[1].revents) {
             const ssize_t n = write(*to, input.p, input.n);
@@ -132,21 +133,22 @@ static enum end converse(pid_t pid, int *to, int from, struct kap_str input, str
 }
 
 /* A program that does not read its input is no reason for SIGPIPE to end us. */
-static enum end converse_quietly(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
+static enum wait_result communicate_without_sigpipe(pid_t pid, int *to, int from, struct kap_str input,
+                                                    struct kap_buf *output)
 {
     const struct timespec none = { 0 };
     sigset_t pipe_set, before;
     sigemptyset(&pipe_set);
     sigaddset(&pipe_set, SIGPIPE);
     pthread_sigmask(SIG_BLOCK, &pipe_set, &before);
-    const enum end end = converse(pid, to, from, input, output);
+    const enum wait_result result = communicate(pid, to, from, input, output);
     while (!sigismember(&before, SIGPIPE) && sigtimedwait(&pipe_set, NULL, &none) > 0)
         continue;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return end;
+    return result;
 }
 
-static enum kap_verdict judge(int status, struct kap_str output, bool in_time, struct kap_error *err)
+static enum kap_verdict evaluate_exit(int status, struct kap_str output, bool in_time, struct kap_error *err)
 {
     output = kap_str_trim(output);
     output.n = KAP_MIN(output.n, 512);
@@ -161,8 +163,8 @@ static enum kap_verdict judge(int status, struct kap_str output, bool in_time, s
     return KAP_GIVE_UP; /* what a program did once is not to be done twice */
 }
 
-static enum kap_verdict run(const struct options *o, struct kap_str input, struct kap_arena *arena,
-                            struct kap_error *err)
+static enum kap_verdict run_program(const struct options *o, struct kap_str input, struct kap_arena *arena,
+                                    struct kap_error *err)
 {
     int to[2], from[2];
     if (pipe2(to, O_CLOEXEC) < 0) {
@@ -176,7 +178,7 @@ static enum kap_verdict run(const struct options *o, struct kap_str input, struc
         return KAP_RETRY;
     }
     pid_t pid;
-    const int rc = spawn(o, to[0], from[1], &pid, arena);
+    const int rc = spawn_program(o, to[0], from[1], &pid, arena);
     close(to[0]);
     close(from[1]);
     if (rc != 0) {
@@ -187,27 +189,27 @@ static enum kap_verdict run(const struct options *o, struct kap_str input, struc
     }
     fcntl(to[1], F_SETFL, O_NONBLOCK);
     KAP_AUTO_BUF struct kap_buf output = { 0 };
-    const enum end end = converse_quietly(pid, &to[1], from[0], input, &output);
-    if (end != ENDED)
+    const enum wait_result result = communicate_without_sigpipe(pid, &to[1], from[0], input, &output);
+    if (result != EXITED)
         kill(-pid, SIGKILL);
     close(from[0]);
     int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
-    if (end == STOPPED) {
+    if (result == SERVER_STOPPING) {
         kap_fail(err, KAP_ETIMEOUT, "exec command was killed, because the server is stopping");
         return KAP_RETRY;
     }
-    return judge(status, kap_buf_str(&output), end == ENDED, err);
+    return evaluate_exit(status, kap_buf_str(&output), result == EXITED, err);
 }
 
-static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    if (!kap_may_leave(env))
+    if (!kap_may_send(env))
         return KAP_RETRY;
-    return run(options, kap_event_body(ev, arena), arena, err);
+    return run_program(options, kap_event_body(ev, arena), arena, err);
 }
 
 static const struct kap_prop props[] = {
@@ -226,13 +228,13 @@ const struct kap_handler_type kap_handler_exec = {
     .doc = "Runs a program for each event, with the event as JSON on its standard input.",
     .signature = "(prog string, args ...string)",
     .options_size = sizeof(struct options),
-    .literal = true,
-    .init = init,
-    .args = args,
+    .has_literal_options = true,
+    .init = init_options,
+    .args = read_args,
     .first_sensitive_arg = 2,
     .props = props,
     .options_shown = "alert.ExecHandlerConfig",
-    .send = send,
+    .send = send_event,
     .sends_event = true,
     .uses_host = true,
 };

@@ -29,21 +29,21 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
 }
 
 /* "<users/all>" calls all members, "<https://example.com|text>" is a link. */
-static const struct kap_markup_escape marks[] = { { "<", "\xe2\x80\xb9" }, { 0 } };
+static const struct kap_markup_escape escapes[] = { { "<", "\xe2\x80\xb9" }, { 0 } };
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -52,24 +52,24 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
         return kap_fail(err, KAP_EINVAL, "googleChat: no url is given");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_GOOGLE, marks, TEXT_CHARS, arena).whole;
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_GOOGLE, escapes, TEXT_CHARS, arena).whole;
     kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "thread");
     kap_json_object(j);
     kap_json_member_str(j, "threadKey", kap_cut_key(kap_or(o->thread, ev->id), THREAD_CHARS, arena));
     kap_json_object_end(j);
-    const char *whole = kap_arena_printf(arena, "%.*s%cmessageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",
-                                         KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?');
-    return kap_body_post(&body, arena, kap_str(whole), ret);
+    const char *full_url = kap_arena_printf(arena, "%.*s%cmessageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",
+                                            KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?');
+    return kap_body_make_request(&body, arena, kap_str(full_url), ret);
 }
 
 /* A space takes one message in a second from its webhooks. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 429, .verdict = KAP_RETRY, .pause_s = 1 },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "url", "", NULL },
     { "message", ".message", "\"test Google Chat message\"" },
     { "thread", NULL, "\"test\"" },
@@ -83,15 +83,15 @@ const struct kap_handler_type kap_handler_googlechat = {
     .doc = "Posts the message of each event to a space of Google Chat. Events of one ID are in one thread.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "googlechat",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
-    .rules = rules,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
+    .rules = response_rules,
     .error_member = "error.message",
 };

@@ -17,6 +17,6 @@ extern const struct kap_handler_type kap_handler_aggregate, kap_handler_alerta, 
 
 /* Mails that their server accepts later wait in this folder, also across a restart. `env` is that of the smtp
  * handler. */
-void kap_mail_keep_in(const char *folder, const struct kap_handler_env *env);
+void kap_mail_open_spool(const char *folder, const struct kap_handler_env *env);
 
 #endif

@@ -31,21 +31,21 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
 }
 
 /* Messages are HTML. */
-static const struct kap_markup_escape marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape escapes[] = { { "<", "&lt;" }, { 0 } };
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     static const char *const colors[] = { "green", "green", "yellow", "red" };
     const struct options *o = options;
@@ -59,20 +59,20 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "color", kap_str(colors[ev->level]));
     kap_json_member_str(j, "from", KAP_STR("kapacitor"));
-    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_HTML, marks, SIZE_MAX, arena).whole;
+    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_HTML, escapes, SIZE_MAX, arena).whole;
     kap_json_member_str(j, "message", kap_with_links(env, ev, message, KAP_LINKS_HTML, SIZE_MAX, arena));
     kap_json_member_bool(j, "notify", true);
-    return kap_body_post(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);
+    return kap_body_make_request(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "room", NULL, NULL },
     { "message", ".message", "\"test hipchat message\"" },
     { "level", ".level", "\"CRITICAL\"" },
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -84,15 +84,15 @@ const struct kap_handler_type kap_handler_hipchat = {
     .doc = "Posts the message of each event to a HipChat room.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "hipchat",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .gone = "HipChat ended in 2019; only a server of your own with its API will get the alerts",
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .discontinued_warning = "HipChat ended in 2019; only a server of your own with its API will get the alerts",
     .error_member = "error",
 };

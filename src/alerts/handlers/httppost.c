@@ -38,8 +38,8 @@ enum kap_status kap_httppost_check(const void *endpoint, struct kap_error *err)
 }
 
 /* An entry of a table: a name and its text. */
-static enum kap_status config_entry(const struct kap_arg *args, size_t nargs, struct kap_httppost_header *ret,
-                                    struct kap_error *err)
+static enum kap_status read_table_entry(const struct kap_arg *args, size_t nargs, struct kap_httppost_header *ret,
+                                        struct kap_error *err)
 {
     if (nargs != 2 || args[0].kind != KAP_ARG_VALUE || args[0].value.type != KAP_STRING)
         return kap_fail(err, KAP_EINVAL, "must be a table");
@@ -49,27 +49,27 @@ static enum kap_status config_entry(const struct kap_arg *args, size_t nargs, st
     return KAP_OK;
 }
 
-static enum kap_status config_header(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                                     struct kap_error *err)
+static enum kap_status set_header(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                  struct kap_error *err)
 {
     struct kap_httppost_endpoint *e = config;
     struct kap_httppost_header h;
-    KAP_TRY(config_entry(args, nargs, &h, err));
+    KAP_TRY(read_table_entry(args, nargs, &h, err));
     const size_t at = kap_names_add(&e->header_names, arena, h.name);
     if (at == e->nheaders) {
-        e->headers = KAP_ARENA_ROOM(arena, e->headers, e->nheaders);
+        e->headers = KAP_ARENA_GROW(arena, e->headers, e->nheaders);
         e->nheaders++;
     }
     e->headers[at] = (struct kap_httppost_header){ e->header_names.v[at], kap_arena_str(arena, h.value) };
     return KAP_OK;
 }
 
-static enum kap_status config_auth(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                                   struct kap_error *err)
+static enum kap_status set_basic_auth(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                      struct kap_error *err)
 {
     struct kap_httppost_endpoint *e = config;
     struct kap_httppost_header h = { 0 };
-    KAP_TRY(config_entry(args, nargs, &h, err));
+    KAP_TRY(read_table_entry(args, nargs, &h, err));
     if (kap_str_is(h.name, "username"))
         e->username = kap_arena_str(arena, h.value);
     else if (kap_str_is(h.name, "password"))
@@ -83,7 +83,7 @@ static enum kap_status config_auth(void *config, struct kap_arena *arena, const 
 
 #define BODY(member, opt, text) \
     { \
-        .kind = KAP_PROP_STRING, .keeps_end = true, .option = (opt), \
+        .kind = KAP_PROP_STRING, .keeps_final_newline = true, .option = (opt), \
         .offset = offsetof(struct kap_httppost_endpoint, member), .doc = (text) \
     }
 
@@ -94,12 +94,12 @@ const struct kap_prop kap_httppost_props[] = {
       .from_file = true,
       .sensitive = true,
       .option = "headers",
-      .set = config_header,
+      .set = set_header,
       .doc = "Headers of every request." },
     { .kind = KAP_PROP_CALL,
       .from_file = true,
       .option = "basic-auth",
-      .set = config_auth,
+      .set = set_basic_auth,
       .doc = "User name and password.",
       .secret = true },
     BODY(alert_template, "alert-template", "Template of the body for alerts. Default: the event as JSON."),

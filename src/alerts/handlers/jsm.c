@@ -3,7 +3,7 @@
 
 /* https://developer.atlassian.com/cloud/jira/service-desk-ops/rest/v1/api-group-integration-events */
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
     kap_opsgenie_config_init(config, KAP_STR("https://api.atlassian.com/jsm/ops/integration/v2/alerts"),
                              KAP_STR("close"));
@@ -20,11 +20,11 @@ const struct kap_handler_type kap_handler_jsm = {
     .props = kap_opsgenie_props,
     .section = "jsm",
     .config_size = sizeof(struct kap_opsgenie_config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = kap_opsgenie_config_props,
-    .config_needs = kap_opsgenie_needs,
-    .tests = kap_opsgenie_tests,
+    .config_needs = kap_opsgenie_required_keys,
+    .tests = kap_opsgenie_test_params,
     .build = kap_opsgenie_build,
-    .wants_text = true,
+    .requires_message = true,
     .error_member = "message,errors",
 };

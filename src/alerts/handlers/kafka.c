@@ -39,7 +39,7 @@ static const struct kap_prop props[] = {
     KAP_TEMPLATE(STRING, topic, "kafkaTopic", "topic", "Kafka topic; a template."),
     { .kind = KAP_PROP_STRING,
       .is_template = true,
-      .keeps_end = true,
+      .keeps_final_newline = true,
       .name = "template",
       .option = "template",
       .offset = offsetof(struct options, template),
@@ -97,20 +97,20 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->id = KAP_STR("default");
     ((struct config *)config)->oauth.margin_ns = 10 * KAP_S;
 }
 
 /* librdkafka's name of the algorithm; NULL: not known. */
-static const char *partitioner_of(const struct options *o)
+static const char *get_partitioner_name(const struct options *o)
 {
     if (o->no_partition_by_id)
         return "random";
@@ -119,7 +119,7 @@ static const char *partitioner_of(const struct options *o)
     if (kap_str_is(o->algorithm, "murmur2"))
         return "murmur2";
     if (kap_str_is(o->algorithm, "murmur3"))
-        return "murmur3"; /* librdkafka has none: see partition_of() */
+        return "murmur3"; /* librdkafka has none: see partition_by_murmur3() */
     return kap_str_is(o->algorithm, "fnv-1a") ? "fnv1a" : NULL;
 }
 
@@ -132,14 +132,14 @@ const void *kap_kafka_find_section(const void *sections, size_t n, struct kap_st
     return NULL;
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     if (!kap_kafka_find_section(env->config, env->nconfigs, kap_or(o->cluster, KAP_STR("default"))))
         return kap_fail(err, KAP_EINVAL, "unknown cluster \"%.*s\"", KAP_STR_ARG(o->cluster));
     if (o->topic.n == 0)
         return kap_fail(err, KAP_EINVAL, "kafka topic must not be empty");
-    if (!partitioner_of(o))
+    if (!get_partitioner_name(o))
         return kap_fail(err, KAP_EINVAL, "invalid Kafka partition hash algorithm: \"%.*s\"", KAP_STR_ARG(o->algorithm));
     return kap_templates_check(o, props, err);
 }
@@ -169,8 +169,8 @@ static uint32_t murmur3(const uint8_t *p, size_t n)
     return h ^ h >> 16;
 }
 
-static int32_t partition_of(const rd_kafka_topic_t *topic, const void *key, size_t n, int32_t partitions, void *ctx,
-                            void *message)
+static int32_t partition_by_murmur3(const rd_kafka_topic_t *topic, const void *key, size_t n, int32_t partitions,
+                                    void *ctx, void *message)
 {
     const int32_t at = (int32_t)murmur3(key, n) % partitions;
     return at < 0 ? -at : at;
@@ -182,25 +182,25 @@ struct producer {
     struct kap_kafka_client client;
     char *settings;
     size_t users;
-    bool replaced; /* the last user ends it */
+    bool is_replaced; /* the last user ends it */
 };
 
 /* Also protects the private members of all clients. */
 static kap_mutex producers_lock = KAP_MUTEX("handlers/kafka:producers");
 static struct kap_map *producers;
 
-struct report {
-    _Atomic bool done;
+struct delivery_report {
+    _Atomic bool is_done;
     rd_kafka_resp_err_t error;
-    bool unsure; /* the brokers may have it */
+    bool may_be_stored; /* the brokers may have it */
 };
 
 static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
 {
-    struct report *r = m->_private;
+    struct delivery_report *r = m->_private;
     r->error = m->err;
-    r->unsure = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_POSSIBLY_PERSISTED;
-    r->done = true;
+    r->may_be_stored = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_POSSIBLY_PERSISTED;
+    r->is_done = true;
 }
 
 /* A message only says that it has timed out. A refusal says more than the failures of other addresses and brokers. */
@@ -222,7 +222,7 @@ static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
     kap_unlock(&producers_lock);
 }
 
-static void on_token_wanted(rd_kafka_t *rk, const char *config, void *ctx)
+static void on_token_refresh(rd_kafka_t *rk, const char *config, void *ctx)
 {
     kap_kafka_tokens_refresh(((const struct kap_kafka_client *)ctx)->tokens, rk);
 }
@@ -244,7 +244,7 @@ enum kap_status kap_kafka_check_result(struct kap_kafka_client *p, rd_kafka_resp
     return status;
 }
 
-static enum kap_status set(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
+static enum kap_status set_property(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
 {
     char error[256];
     if (rd_kafka_conf_set(conf, name, value, error, sizeof error) != RD_KAFKA_CONF_OK)
@@ -254,11 +254,11 @@ static enum kap_status set(rd_kafka_conf_t *conf, const char *name, const char *
 
 enum kap_status kap_kafka_set_option(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
 {
-    return set(conf, name, value, err);
+    return set_property(conf, name, value, err);
 }
 
 /* "": none. */
-static struct kap_str mechanism_of(const struct config *c)
+static struct kap_str get_sasl_mechanism(const struct config *c)
 {
     return c->sasl_mechanism.n || c->sasl_username.n == 0 ? c->sasl_mechanism : KAP_STR("PLAIN");
 }
@@ -268,46 +268,46 @@ static bool uses_tokens(const struct config *c)
     return kap_str_is_nocase(c->sasl_mechanism, "OAUTHBEARER");
 }
 
-static const char *protocol_of(const struct config *c)
+static const char *get_security_protocol(const struct config *c)
 {
-    if (mechanism_of(c).n)
+    if (get_sasl_mechanism(c).n)
         return c->use_ssl ? "sasl_ssl" : "sasl_plaintext";
     return c->use_ssl ? "ssl" : "plaintext";
 }
 
 static enum kap_status set_sasl(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
 {
-    KAP_TRY(set(conf, "sasl.mechanism", mechanism_of(c).p, err));
+    KAP_TRY(set_property(conf, "sasl.mechanism", get_sasl_mechanism(c).p, err));
     if (uses_tokens(c)) {
         KAP_TRY(kap_kafka_oauth_check(&c->oauth, err));
-        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_wanted);
+        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_refresh);
         return KAP_OK;
     }
     if (strcasecmp(c->sasl_mechanism.p, "GSSAPI") != 0) {
-        KAP_TRY(set(conf, "sasl.username", c->sasl_username.p, err));
-        return set(conf, "sasl.password", c->sasl_password.p, err);
+        KAP_TRY(set_property(conf, "sasl.username", c->sasl_username.p, err));
+        return set_property(conf, "sasl.password", c->sasl_password.p, err);
     }
     KAP_AUTO_FREE char *principal = kap_asprintf("%s%s%s", c->sasl_username.p, c->kerberos_realm.n ? "@" : "",
                                                  c->kerberos_realm.p);
-    KAP_TRY(set(conf, "sasl.kerberos.service.name", kap_or(c->kerberos_service, KAP_STR("kafka")).p, err));
-    KAP_TRY(set(conf, "sasl.kerberos.principal", principal, err));
-    return c->kerberos_key_tab.n ? set(conf, "sasl.kerberos.keytab", c->kerberos_key_tab.p, err) : KAP_OK;
+    KAP_TRY(set_property(conf, "sasl.kerberos.service.name", kap_or(c->kerberos_service, KAP_STR("kafka")).p, err));
+    KAP_TRY(set_property(conf, "sasl.kerberos.principal", principal, err));
+    return c->kerberos_key_tab.n ? set_property(conf, "sasl.kerberos.keytab", c->kerberos_key_tab.p, err) : KAP_OK;
 }
 
 static enum kap_status set_security(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
 {
-    KAP_TRY(set(conf, "security.protocol", protocol_of(c), err));
-    if (mechanism_of(c).n)
+    KAP_TRY(set_property(conf, "security.protocol", get_security_protocol(c), err));
+    if (get_sasl_mechanism(c).n)
         KAP_TRY(set_sasl(conf, c, err));
     if (!c->use_ssl)
         return KAP_OK;
     if (c->ssl_ca.n)
-        KAP_TRY(set(conf, "ssl.ca.location", c->ssl_ca.p, err));
+        KAP_TRY(set_property(conf, "ssl.ca.location", c->ssl_ca.p, err));
     if (c->ssl_cert.n)
-        KAP_TRY(set(conf, "ssl.certificate.location", c->ssl_cert.p, err));
+        KAP_TRY(set_property(conf, "ssl.certificate.location", c->ssl_cert.p, err));
     if (c->ssl_key.n)
-        KAP_TRY(set(conf, "ssl.key.location", c->ssl_key.p, err));
-    return set(conf, "enable.ssl.certificate.verification", c->insecure_skip_verify ? "false" : "true", err);
+        KAP_TRY(set_property(conf, "ssl.key.location", c->ssl_key.p, err));
+    return set_property(conf, "enable.ssl.certificate.verification", c->insecure_skip_verify ? "false" : "true", err);
 }
 
 static enum kap_status set_connection(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
@@ -317,9 +317,9 @@ static enum kap_status set_connection(rd_kafka_conf_t *conf, const struct config
         kap_buf_addf(&brokers, "%s%.*s", i ? "," : "", KAP_STR_ARG(c->brokers.v[i]));
     if (brokers.n == 0)
         return kap_fail(err, KAP_EINVAL, "kafka: no brokers are configured");
-    KAP_TRY(set(conf, "bootstrap.servers", brokers.p, err));
-    KAP_TRY(set(conf, "client.id", "kapacitor", err));
-    KAP_TRY(set(conf, "log_level", "0", err)); /* see on_error() */
+    KAP_TRY(set_property(conf, "bootstrap.servers", brokers.p, err));
+    KAP_TRY(set_property(conf, "client.id", "kapacitor", err));
+    KAP_TRY(set_property(conf, "log_level", "0", err)); /* see on_error() */
     return set_security(conf, c, err);
 }
 
@@ -353,21 +353,21 @@ void kap_kafka_close_client(struct kap_kafka_client *client)
     kap_kafka_tokens_free(client->tokens);
 }
 
-static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, const char *partitioner,
-                               struct kap_error *err)
+static enum kap_status set_producer_properties(rd_kafka_conf_t *conf, const struct config *c, const char *partitioner,
+                                               struct kap_error *err)
 {
     char number[32];
     snprintf(number, sizeof number, "%lld", (long long)(c->batch_size > 0 ? c->batch_size : 100));
-    KAP_TRY(set(conf, "batch.num.messages", number, err));
-    KAP_TRY(set(conf, "linger.ms", "0", err));
+    KAP_TRY(set_property(conf, "batch.num.messages", number, err));
+    KAP_TRY(set_property(conf, "linger.ms", "0", err));
     snprintf(number, sizeof number, "%lld", (long long)((c->timeout_ns > 0 ? c->timeout_ns : 10 * KAP_S) / KAP_MS));
-    KAP_TRY(set(conf, "message.timeout.ms", number, err));
+    KAP_TRY(set_property(conf, "message.timeout.ms", number, err));
     if (strcmp(partitioner, "murmur3") == 0) {
         rd_kafka_topic_conf_t *topic = rd_kafka_topic_conf_new();
-        rd_kafka_topic_conf_set_partitioner_cb(topic, partition_of);
+        rd_kafka_topic_conf_set_partitioner_cb(topic, partition_by_murmur3);
         rd_kafka_conf_set_default_topic_conf(conf, topic);
     } else {
-        KAP_TRY(set(conf, "partitioner", partitioner, err));
+        KAP_TRY(set_property(conf, "partitioner", partitioner, err));
     }
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
     return KAP_OK;
@@ -377,7 +377,7 @@ static enum kap_status new_producer(const struct config *c, const char *partitio
                                     struct kap_error *err)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    const enum kap_status status = set_all(conf, c, partitioner, err);
+    const enum kap_status status = set_producer_properties(conf, c, partitioner, err);
     if (status != KAP_OK) {
         rd_kafka_conf_destroy(conf);
         return status;
@@ -410,26 +410,26 @@ void kap_kafka_describe_section(const void *section, struct kap_buf *text)
     }
 }
 
-static void end_producer(struct producer *p)
+static void free_producer(struct producer *p)
 {
     kap_kafka_close_client(&p->client);
     kap_free(p->settings);
     kap_free(p);
 }
 
-static void give_back(struct producer *p)
+static void release_producer(struct producer *p)
 {
     kap_lock(&producers_lock);
     p->users--;
-    const bool last = p->replaced && p->users == 0;
+    const bool last = p->is_replaced && p->users == 0;
     kap_unlock(&producers_lock);
     if (last)
-        end_producer(p);
+        free_producer(p);
 }
 
-/* Owned by the caller until give_back(). */
-static enum kap_status take_producer(const struct config *c, const char *partitioner, struct producer **ret,
-                                     struct kap_error *err)
+/* Owned by the caller until release_producer(). */
+static enum kap_status acquire_producer(const struct config *c, const char *partitioner, struct producer **ret,
+                                        struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 }, settings = { 0 };
     kap_buf_addf(&key, "%s %.*s", partitioner, KAP_STR_ARG(c->id));
@@ -453,17 +453,17 @@ static enum kap_status take_producer(const struct config *c, const char *partiti
     if (status == KAP_OK)
         p->users++;
     if (old)
-        old->replaced = true;
+        old->is_replaced = true;
     const bool unused = old && old->users == 0;
     kap_unlock(&producers_lock);
     if (unused)
-        end_producer(old);
+        free_producer(old);
     *ret = p;
     return status;
 }
 
 /* What brokers will never take. */
-static bool is_final(rd_kafka_resp_err_t error)
+static bool is_permanent_error(rd_kafka_resp_err_t error)
 {
     return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE ||
            error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
@@ -471,7 +471,7 @@ static bool is_final(rd_kafka_resp_err_t error)
 }
 
 /* A producer keeps what it cannot send, for when it can. */
-static bool is_reached(struct producer *p, struct kap_error *err)
+static bool is_cluster_reachable(struct producer *p, struct kap_error *err)
 {
     const struct rd_kafka_metadata *brokers = NULL;
     const rd_kafka_resp_err_t rc = rd_kafka_metadata(p->client.rk, 0, NULL, &brokers, KAP_S / KAP_MS);
@@ -491,46 +491,46 @@ struct message {
     bool is_too_large;        /* as the brokers answered */
 };
 
-static enum kap_verdict judge(struct producer *p, struct message *m, rd_kafka_resp_err_t error, bool unsure,
-                              struct kap_error *err)
+static enum kap_verdict evaluate_result(struct producer *p, struct message *m, rd_kafka_resp_err_t error,
+                                        bool may_be_stored, struct kap_error *err)
 {
     if (kap_kafka_check_result(&p->client, error, err) == KAP_OK)
         return KAP_SENT;
     m->is_too_large = is_too_large(error);
-    return is_final(error) ? KAP_GIVE_UP : unsure ? KAP_UNSURE : KAP_RETRY;
+    return is_permanent_error(error) ? KAP_GIVE_UP : may_be_stored ? KAP_UNSURE : KAP_RETRY;
 }
 
-static enum kap_verdict produce(struct producer *p, struct message *m, const struct kap_handler_env *env,
-                                struct kap_error *err)
+static enum kap_verdict produce_and_wait(struct producer *p, struct message *m, const struct kap_handler_env *env,
+                                         struct kap_error *err)
 {
     rd_kafka_t *rk = p->client.rk;
-    struct report report = { 0 };
-    if ((env->careful && !is_reached(p, err)) || !kap_may_leave(env))
+    struct delivery_report report = { 0 };
+    if ((env->must_verify_connection && !is_cluster_reachable(p, err)) || !kap_may_send(env))
         return KAP_RETRY;
     const rd_kafka_resp_err_t rc = rd_kafka_producev(
         rk, RD_KAFKA_V_TOPIC(m->topic), RD_KAFKA_V_KEY(m->key.n ? m->key.p : NULL, m->key.n),
         RD_KAFKA_V_VALUE((void *)(uintptr_t)m->body.p, m->body.n), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_OPAQUE(&report), RD_KAFKA_V_END);
     if (rc != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return judge(p, m, rc, false, err);
+        return evaluate_result(p, m, rc, false, err);
     int64_t stop_ns = 0;
-    while (!report.done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
-        if (rd_kafka_poll(rk, 100) > 0 || report.done)
+    while (!report.is_done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
+        if (rd_kafka_poll(rk, 100) > 0 || report.is_done)
             continue;
-        if (stop_ns == 0 && kap_server_ends(env))
+        if (stop_ns == 0 && kap_server_is_stopping(env))
             stop_ns = kap_clock_mono(&kap_clock_system);
         if (stop_ns && kap_clock_mono(&kap_clock_system) - stop_ns > STOP_WAIT_NS)
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
-        else if (stop_ns || !kap_may_leave(env))
+        else if (stop_ns || !kap_may_send(env))
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE);
-        if (!report.done && kap_stop_is_overdue())
+        if (!report.is_done && kap_stop_is_overdue())
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     }
-    return judge(p, m, report.error, report.unsure, err);
+    return evaluate_result(p, m, report.error, report.may_be_stored, err);
 }
 
 /* Topics have letters, digits, and "._-"; a tag in the name may have others. */
-static const char *legal_topic(struct kap_str name, struct kap_arena *arena)
+static const char *sanitize_topic(struct kap_str name, struct kap_arena *arena)
 {
     char *topic = kap_arena_strdup(arena, kap_cstr(arena, name));
     for (char *p = topic; *p; p++)
@@ -539,15 +539,15 @@ static const char *legal_topic(struct kap_str name, struct kap_arena *arena)
     return topic;
 }
 
-static enum kap_status body_of(const struct options *o, const struct kap_handler_env *env, const struct kap_event *ev,
-                               struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
+static enum kap_status make_body(const struct options *o, const struct kap_handler_env *env, const struct kap_event *ev,
+                                 struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
 {
     if (o->template.n == 0) {
         *ret = kap_event_body(ev, arena);
         return KAP_OK;
     }
     KAP_TRY(kap_event_render("body", o->template, ev, env, arena, ret, err));
-    kap_say(env, *ret);
+    kap_record_content(env, *ret);
     return KAP_OK;
 }
 
@@ -556,23 +556,24 @@ static enum kap_verdict send_message(const void *options, const struct kap_handl
 {
     const struct options *o = options;
     const struct config *c = env->config;
-    const struct kap_event bare = kap_event_without_data(ev);
+    const struct kap_event without_data = kap_event_without_data(ev);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str topic;
     if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
         return KAP_GIVE_UP;
-    struct message m = { .topic = legal_topic(topic, arena), .key = o->no_partition_by_id ? KAP_STR("") : ev->id };
+    struct message m = { .topic = sanitize_topic(topic, arena), .key = o->no_partition_by_id ? KAP_STR("") : ev->id };
     struct producer *p = NULL;
-    if (body_of(o, env, ev, arena, &m.body, err) != KAP_OK || take_producer(c, partitioner_of(o), &p, err) != KAP_OK)
+    if (make_body(o, env, ev, arena, &m.body, err) != KAP_OK ||
+        acquire_producer(c, get_partitioner_name(o), &p, err) != KAP_OK)
         return KAP_GIVE_UP;
-    enum kap_verdict verdict = produce(p, &m, env, err);
-    if (m.is_too_large && body_of(o, env, &bare, arena, &m.body, err) == KAP_OK)
-        verdict = produce(p, &m, env, err);
-    give_back(p);
+    enum kap_verdict verdict = produce_and_wait(p, &m, env, err);
+    if (m.is_too_large && make_body(o, env, &without_data, arena, &m.body, err) == KAP_OK)
+        verdict = produce_and_wait(p, &m, env, err);
+    release_producer(p);
     return verdict;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "cluster", NULL, "\"example\"" },
     { "topic", NULL, "\"test\"" },
     { "key", ".id", "\"key\"" },
@@ -580,7 +581,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "id", "id must not be empty" },
     { "brokers", "no brokers specified, must provide at least one broker URL" },
     { 0 },
@@ -592,19 +593,19 @@ const struct kap_handler_type kap_handler_kafka = {
     .doc = "Sends each event to a Kafka topic, as JSON or by a template.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
-    .inline_failed = "failed to create kafka handler",
+    .check = check_options,
+    .inline_error_prefix = "failed to create kafka handler",
     .section = "kafka",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
+    .config_needs = required_keys,
+    .tests = test_params,
     .config_many = true,
     .config_name = "id",
-    .named_by = offsetof(struct options, cluster),
+    .config_name_offset = offsetof(struct options, cluster),
     .send = send_message,
     .sends_event = true,
 };

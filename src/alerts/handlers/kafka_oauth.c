@@ -3,12 +3,12 @@
 #include "base/clock.h"
 #include "base/duration.h"
 
-#define STATIC_LIFE (365 * 24 * KAP_HOUR) /* the lifetime of a configured token is not known */
+#define FIXED_TOKEN_LIFE_NS (365 * 24 * KAP_HOUR) /* the lifetime of a configured token is not known */
 
 struct kap_kafka_tokens {
     struct kap_arena *arena; /* holds all of it */
     struct kap_oauth_request request;
-    const char *token; /* NULL: tokens are requested */
+    const char *fixed_token; /* NULL: tokens are requested */
     const char *principal;
     const char **extensions; /* names and values in turn */
     size_t nextensions;
@@ -36,9 +36,9 @@ void kap_kafka_tokens_refresh(const struct kap_kafka_tokens *s, rd_kafka_t *rk)
 {
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     struct kap_error err = { 0 };
-    int64_t life_ns = STATIC_LIFE;
-    if (s->token)
-        kap_buf_adds(&token, s->token);
+    int64_t life_ns = FIXED_TOKEN_LIFE_NS;
+    if (s->fixed_token)
+        kap_buf_adds(&token, s->fixed_token);
     else if (kap_oauth_fetch_token(&s->request, &token, &life_ns, &err) != KAP_OK) {
         rd_kafka_oauthbearer_set_token_failure(rk, err.msg);
         return;
@@ -61,7 +61,7 @@ struct kap_kafka_tokens *kap_kafka_tokens_new(const struct kap_kafka_oauth *o)
     s->margin_ns = o->margin_ns;
     s->principal = kap_arena_str(arena, client.id).p;
     if (o->access_token.n)
-        s->token = kap_arena_str(arena, o->access_token).p;
+        s->fixed_token = kap_arena_str(arena, o->access_token).p;
     else
         s->request = kap_oauth_make_request(&client, arena);
     s->nextensions = 2 * o->extensions.n;

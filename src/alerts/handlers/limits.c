@@ -1,7 +1,7 @@
 #include "alerts/handlers/limits.h"
 
 /* The end of the character that begins at i, and what it counts. */
-static size_t next(struct kap_str s, size_t i, size_t *units)
+static size_t skip_character(struct kap_str s, size_t i, size_t *units)
 {
     uint32_t rune = 0;
     const size_t n = kap_utf8_decode(s.p + i, s.n - i, &rune);
@@ -9,14 +9,14 @@ static size_t next(struct kap_str s, size_t i, size_t *units)
     return i + (n ? n : 1);
 }
 
-size_t kap_prefix(struct kap_str s, size_t most)
+size_t kap_prefix_length(struct kap_str s, size_t max_chars)
 {
     size_t units, used = 0, i = 0;
-    if (s.n <= most) /* no character is shorter than a byte */
+    if (s.n <= max_chars) /* no character is shorter than a byte */
         return s.n;
     while (i < s.n) {
-        const size_t end = next(s, i, &units);
-        if (used + units > most)
+        const size_t end = skip_character(s, i, &units);
+        if (used + units > max_chars)
             return i;
         used += units;
         i = end;
@@ -24,25 +24,25 @@ size_t kap_prefix(struct kap_str s, size_t most)
     return i;
 }
 
-struct kap_str kap_cut(struct kap_str s, size_t most, struct kap_arena *arena)
+struct kap_str kap_cut(struct kap_str s, size_t max_chars, struct kap_arena *arena)
 {
-    if (kap_prefix(s, most) == s.n)
+    if (kap_prefix_length(s, max_chars) == s.n)
         return s;
-    return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS, (int)kap_prefix(s, most - 1), s.p));
+    return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS, (int)kap_prefix_length(s, max_chars - 1), s.p));
 }
 
-struct kap_str kap_cut_bytes(struct kap_str s, size_t most, struct kap_arena *arena)
+struct kap_str kap_cut_bytes(struct kap_str s, size_t max_bytes, struct kap_arena *arena)
 {
-    if (s.n <= most)
+    if (s.n <= max_bytes)
         return s;
-    const struct kap_str kept = kap_utf8_cut(s, most - strlen(KAP_ELLIPSIS));
+    const struct kap_str kept = kap_utf8_cut(s, max_bytes - strlen(KAP_ELLIPSIS));
     return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS, KAP_STR_ARG(kept)));
 }
 
-struct kap_str kap_cut_key(struct kap_str s, size_t most, struct kap_arena *arena)
+struct kap_str kap_cut_key(struct kap_str s, size_t max_chars, struct kap_arena *arena)
 {
-    if (kap_prefix(s, most) == s.n)
+    if (kap_prefix_length(s, max_chars) == s.n)
         return s;
-    return kap_str(kap_arena_printf(arena, "%.*s-%016llx", (int)kap_prefix(s, most - 17), s.p,
+    return kap_str(kap_arena_printf(arena, "%.*s-%016llx", (int)kap_prefix_length(s, max_chars - 17), s.p,
                                     (unsigned long long)kap_str_hash(s)));
 }

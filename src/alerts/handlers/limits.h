@@ -9,12 +9,12 @@
 #define KAP_ELLIPSIS "\xe2\x80\xa6"
 
 /* The bytes at its beginning that hold at most so many characters, counted as below. */
-size_t kap_prefix(struct kap_str s, size_t most);
+size_t kap_prefix_length(struct kap_str s, size_t max_chars);
 /* At most so many characters; what is cut ends with "…". An emoji counts as two, as services with UTF-16 count it. */
-struct kap_str kap_cut(struct kap_str s, size_t most, struct kap_arena *arena);
+struct kap_str kap_cut(struct kap_str s, size_t max_chars, struct kap_arena *arena);
 /* The same, counted in bytes of UTF-8; `most` is at least 3. */
-struct kap_str kap_cut_bytes(struct kap_str s, size_t most, struct kap_arena *arena);
+struct kap_str kap_cut_bytes(struct kap_str s, size_t max_bytes, struct kap_arena *arena);
 /* A key of at most so many characters, at least 20. Different texts give different keys, the same one always the same. */
-struct kap_str kap_cut_key(struct kap_str s, size_t most, struct kap_arena *arena);
+struct kap_str kap_cut_key(struct kap_str s, size_t max_chars, struct kap_arena *arena);
 
 #endif

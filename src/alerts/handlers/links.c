@@ -24,37 +24,37 @@ struct kap_str kap_links_line(const struct kap_handler_env *env, const struct ka
 {
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    const char *before = markup == KAP_LINKS_HTML ? "<br>\n" : "\n";
+    const char *line_break = markup == KAP_LINKS_HTML ? "<br>\n" : "\n";
     for (size_t i = 0; i < links.n; i++) {
-        kap_buf_adds(&line, i == 0 || markup == KAP_LINKS_PLAIN ? before : " \xc2\xb7 ");
+        kap_buf_adds(&line, i == 0 || markup == KAP_LINKS_PLAIN ? line_break : " \xc2\xb7 ");
         kap_link_write(&line, &links.all[i], markup);
     }
     return kap_arena_str(arena, kap_buf_str(&line));
 }
 
 /* Links that leave no room for the message are left out. */
-static struct kap_str join(struct kap_str message, struct kap_str links, enum kap_markup markup, size_t most,
-                           struct kap_arena *arena)
+static struct kap_str append_links(struct kap_str message, struct kap_str links, enum kap_markup markup,
+                                   size_t max_chars, struct kap_arena *arena)
 {
-    if (links.n == 0 || links.n > most / 2)
-        return kap_cut_markup(message, most, markup, arena);
-    message = kap_cut_markup(message, most - links.n, markup, arena);
+    if (links.n == 0 || links.n > max_chars / 2)
+        return kap_cut_markup(message, max_chars, markup, arena);
+    message = kap_cut_markup(message, max_chars - links.n, markup, arena);
     return kap_str(kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(message), KAP_STR_ARG(links)));
 }
 
 struct kap_str kap_with_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_str message,
-                              enum kap_link_markup markup, size_t most, struct kap_arena *arena)
+                              enum kap_link_markup markup, size_t max_chars, struct kap_arena *arena)
 {
-    return join(message, kap_links_line(env, ev, markup, arena), markup == KAP_LINKS_HTML ? KAP_HTML : KAP_MARKDOWN,
-                most, arena);
+    return append_links(message, kap_links_line(env, ev, markup, arena),
+                        markup == KAP_LINKS_HTML ? KAP_HTML : KAP_MARKDOWN, max_chars, arena);
 }
 
 struct kap_str kap_with_plain_link(const struct kap_handler_env *env, const struct kap_event *ev,
-                                   struct kap_str message, size_t most, struct kap_arena *arena)
+                                   struct kap_str message, size_t max_chars, struct kap_arena *arena)
 {
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    if (links.n == 0 || links.anything.n > most / 2)
-        return kap_cut(message, most, arena);
-    message = kap_cut(message, most - links.anything.n - 1, arena);
-    return kap_str(kap_arena_printf(arena, "%.*s\n%.*s", KAP_STR_ARG(message), KAP_STR_ARG(links.anything)));
+    if (links.n == 0 || links.single_url.n > max_chars / 2)
+        return kap_cut(message, max_chars, arena);
+    message = kap_cut(message, max_chars - links.single_url.n - 1, arena);
+    return kap_str(kap_arena_printf(arena, "%.*s\n%.*s", KAP_STR_ARG(message), KAP_STR_ARG(links.single_url)));
 }

@@ -18,9 +18,9 @@ struct kap_str kap_links_line(const struct kap_handler_env *env, const struct ka
                               enum kap_link_markup markup, struct kap_arena *arena);
 /* The message and that line. The message is cut so that both have at most `most` characters. */
 struct kap_str kap_with_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_str message,
-                              enum kap_link_markup markup, size_t most, struct kap_arena *arena);
+                              enum kap_link_markup markup, size_t max_chars, struct kap_arena *arena);
 /* The same with the one link that leads to everything, as plain text. */
 struct kap_str kap_with_plain_link(const struct kap_handler_env *env, const struct kap_event *ev,
-                                   struct kap_str message, size_t most, struct kap_arena *arena);
+                                   struct kap_str message, size_t max_chars, struct kap_arena *arena);
 
 #endif

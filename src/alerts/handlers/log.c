@@ -14,18 +14,18 @@ struct options {
     int64_t mode;
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
     *(struct options *)options = (struct options){ .path = KAP_STR(""), .mode = 0600 };
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_text(&((struct options *)options)->path, arena, args, nargs, 0, "log", err);
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     char mode[] = "-rwxrwxrwx";
@@ -51,10 +51,10 @@ static int open_file(const struct options *o, enum kap_verdict *ret, struct kap_
 }
 
 /* One write to a file, so that lines of several writers do not mix; more where a pipe's reader is slow. Says how much was done. */
-static enum kap_verdict append(const struct options *o, int fd, struct kap_str lines, size_t *written,
-                               struct kap_error *err)
+static enum kap_verdict append_lines(const struct options *o, int fd, struct kap_str lines, size_t *written,
+                                     struct kap_error *err)
 {
-    struct pollfd room = { .fd = fd, .events = POLLOUT };
+    struct pollfd writable = { .fd = fd, .events = POLLOUT };
     int error = 0;
     for (*written = 0; *written < lines.n && !error;) {
         const ssize_t n = write(fd, lines.p + *written, lines.n - *written);
@@ -62,7 +62,7 @@ static enum kap_verdict append(const struct options *o, int fd, struct kap_str l
             *written += (size_t)n;
         else if (n == 0 || errno != EINTR)
             error = n == 0 ? ENOSPC : errno;
-        if (error == EAGAIN && poll(&room, 1, SLOW_READER_MS) > 0)
+        if (error == EAGAIN && poll(&writable, 1, SLOW_READER_MS) > 0)
             error = 0;
     }
     if (!error)
@@ -94,7 +94,7 @@ static void make_key(void)
     pthread_key_create(&lines_key, free_lines);
 }
 
-static struct kap_buf *lines_of_thread(void)
+static struct kap_buf *get_thread_buffer(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_key);
@@ -114,20 +114,20 @@ static size_t send_portion(const struct options *o, int fd, struct kap_event *co
     kap_buf_reset(lines);
     for (; taken < KAP_MIN(n, (size_t)LINES_MAX) && lines->n < ENOUGH_BYTES; taken++) {
         if (taken + 1 < n)
-            kap_event_expect(evs[taken + 1]);
+            kap_event_prefetch(evs[taken + 1]);
         add_line(evs[taken], lines);
         ends[taken] = lines->n;
     }
-    const enum kap_verdict whole = append(o, fd, kap_buf_str(lines), &written, err);
+    const enum kap_verdict write_verdict = append_lines(o, fd, kap_buf_str(lines), &written, err);
     for (size_t i = 0; i < taken; i++)
-        verdicts[i] = ends[i] > written ? whole : KAP_SENT;
+        verdicts[i] = ends[i] > written ? write_verdict : KAP_SENT;
     return taken;
 }
 
 /* The file of an event: by its tags, when the path is a template. No tag leads out of the folder that was meant. */
-static enum kap_status options_of(const struct options *o, const struct kap_handler_env *env,
-                                  const struct kap_event *ev, struct kap_arena *arena, struct options *ret,
-                                  struct kap_error *err)
+static enum kap_status render_options(const struct options *o, const struct kap_handler_env *env,
+                                      const struct kap_event *ev, struct kap_arena *arena, struct options *ret,
+                                      struct kap_error *err)
 {
     *ret = *o;
     KAP_TRY(kap_event_render("path", o->path, ev, env, arena, &ret->path, err));
@@ -136,40 +136,40 @@ static enum kap_status options_of(const struct options *o, const struct kap_hand
     return KAP_OK;
 }
 
-static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     KAP_AUTO_BUF struct kap_buf line = { 0 };
-    struct options own;
+    struct options rendered;
     size_t written;
-    if (!kap_may_leave(env))
+    if (!kap_may_send(env))
         return KAP_RETRY;
-    if (options_of(options, env, ev, arena, &own, err) != KAP_OK)
+    if (render_options(options, env, ev, arena, &rendered, err) != KAP_OK)
         return KAP_GIVE_UP;
     add_line(ev, &line);
     enum kap_verdict verdict = KAP_RETRY;
-    const int fd = open_file(&own, &verdict, err);
+    const int fd = open_file(&rendered, &verdict, err);
     if (fd < 0)
         return verdict;
-    verdict = append(&own, fd, kap_buf_str(&line), &written, err);
+    verdict = append_lines(&rendered, fd, kap_buf_str(&line), &written, err);
     close(fd);
     return verdict;
 }
 
-static void send_many(const void *options, const struct kap_handler_env *env, struct kap_event *const *evs, size_t n,
-                      enum kap_verdict *verdicts, struct kap_error *err)
+static void send_batch(const void *options, const struct kap_handler_env *env, struct kap_event *const *evs, size_t n,
+                       enum kap_verdict *verdicts, struct kap_error *err)
 {
     const struct options *o = options;
-    const bool apart = memmem(o->path.p, o->path.n, "{{", 2) != NULL;
-    if (!kap_may_leave(env)) /* all verdicts are KAP_RETRY at first */
+    const bool is_template = memmem(o->path.p, o->path.n, "{{", 2) != NULL;
+    if (!kap_may_send(env)) /* all verdicts are KAP_RETRY at first */
         return;
-    for (size_t i = 0; apart && i < n; i++)
-        verdicts[i] = send(o, env, evs[i], err);
-    if (apart)
+    for (size_t i = 0; is_template && i < n; i++)
+        verdicts[i] = send_event(o, env, evs[i], err);
+    if (is_template)
         return;
     enum kap_verdict verdict = KAP_RETRY;
-    struct kap_buf *lines = lines_of_thread();
+    struct kap_buf *lines = get_thread_buffer();
     const int fd = open_file(o, &verdict, err);
     for (size_t i = 0; fd < 0 && i < n; i++)
         verdicts[i] = verdict;
@@ -193,14 +193,14 @@ const struct kap_handler_type kap_handler_log = {
     .doc = "Appends each event as a line of JSON to a file.",
     .signature = "(path string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
     .options_shown = "alert.LogHandlerConfig",
-    .inline_failed = "failed to create log alert handler",
-    .check = check,
-    .send = send,
+    .inline_error_prefix = "failed to create log alert handler",
+    .check = check_options,
+    .send = send_event,
     .sends_event = true,
-    .send_many = send_many,
+    .send_many = send_batch,
     .uses_host = true,
 };

@@ -22,13 +22,13 @@ struct job {
 };
 
 static kap_mutex lock = KAP_MUTEX("handlers/lookup"); /* Protects `running`, the results and refs of jobs, and `own`. */
-static pthread_cond_t ended = PTHREAD_COND_INITIALIZER;
-static struct kap_map *running; /* struct job, by its key */
+static pthread_cond_t lookup_ended = PTHREAD_COND_INITIALIZER;
+static struct kap_map *running_jobs; /* struct job, by its key */
 static struct {
     char name[NI_MAXHOST];
     bool is_running;
     int64_t wait_until_ns; /* 0: no lookup has begun yet */
-} own;
+} own_name;
 
 static void release_job(struct job *j)
 {
@@ -46,8 +46,8 @@ static void end_job(struct job *j, int code)
 {
     j->code = code;
     j->is_done = true;
-    kap_map_del(running, kap_str(j->key));
-    pthread_cond_broadcast(&ended);
+    kap_map_del(running_jobs, kap_str(j->key));
+    pthread_cond_broadcast(&lookup_ended);
 }
 
 static void run_job(void *job)
@@ -63,16 +63,16 @@ static void run_job(void *job)
 static struct job *join_job(const struct kap_lookup *wanted)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%d %s:%s", wanted->family, wanted->host, wanted->port ? wanted->port : "");
-    if (!running)
-        running = kap_map_new();
-    struct job *j = kap_map_get(running, kap_str(key));
+    if (!running_jobs)
+        running_jobs = kap_map_new();
+    struct job *j = kap_map_get(running_jobs, kap_str(key));
     if (!j) {
         j = KAP_NEW(struct job);
         *j = (struct job){ .key = KAP_STEAL(key),
                            .host = kap_strdup(wanted->host),
                            .port = wanted->port ? kap_strdup(wanted->port) : NULL,
                            .hints = { .ai_family = wanted->family, .ai_socktype = SOCK_STREAM } };
-        kap_map_put(running, kap_str(j->key), j);
+        kap_map_put(running_jobs, kap_str(j->key), j);
         if (kap_run_in_background("lookup", run_job, j))
             j->refs++;
         else
@@ -91,7 +91,7 @@ static const char *await_job(const struct job *j, const struct kap_lookup *wante
             return "the server is stopping";
         if (kap_clock_mono(&kap_clock_system) >= until_ns)
             return "no name server has responded in time";
-        (void)kap_cond_wait_for(&ended, &lock, CANCEL_CHECK_NS);
+        (void)kap_cond_wait_for(&lookup_ended, &lock, CANCEL_CHECK_NS);
     }
     return j->code ? gai_strerror(j->code) : NULL;
 }
@@ -137,9 +137,9 @@ static void update_own_name(void *unused)
                                                                                                    : host;
     kap_lock(&lock);
     if (name && strchr(name, '.'))
-        snprintf(own.name, sizeof own.name, "%s", name);
-    own.is_running = false;
-    pthread_cond_broadcast(&ended);
+        snprintf(own_name.name, sizeof own_name.name, "%s", name);
+    own_name.is_running = false;
+    pthread_cond_broadcast(&lookup_ended);
     kap_unlock(&lock);
     if (found)
         freeaddrinfo(found);
@@ -148,13 +148,13 @@ static void update_own_name(void *unused)
 const char *kap_look_up_own_name(struct kap_arena *arena)
 {
     kap_lock(&lock);
-    if (!own.wait_until_ns)
-        own.wait_until_ns = kap_clock_mono(&kap_clock_system) + KAP_S;
-    if (!own.is_running)
-        own.is_running = kap_run_in_background("lookup", update_own_name, NULL);
-    while (own.is_running && kap_clock_mono(&kap_clock_system) < own.wait_until_ns)
-        (void)kap_cond_wait_for(&ended, &lock, CANCEL_CHECK_NS);
-    const char *name = own.name[0] ? kap_arena_strdup(arena, own.name) : NULL;
+    if (!own_name.wait_until_ns)
+        own_name.wait_until_ns = kap_clock_mono(&kap_clock_system) + KAP_S;
+    if (!own_name.is_running)
+        own_name.is_running = kap_run_in_background("lookup", update_own_name, NULL);
+    while (own_name.is_running && kap_clock_mono(&kap_clock_system) < own_name.wait_until_ns)
+        (void)kap_cond_wait_for(&lookup_ended, &lock, CANCEL_CHECK_NS);
+    const char *name = own_name.name[0] ? kap_arena_strdup(arena, own_name.name) : NULL;
     kap_unlock(&lock);
     return name;
 }

@@ -24,7 +24,7 @@ static bool is_plain(struct kap_str s)
 }
 
 /* RFC 2047: texts that are not plain as words of one line each. */
-static void add_text(struct kap_buf *b, struct kap_str text)
+static void add_header_text(struct kap_buf *b, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
     if (is_plain(text) && text.n < 900) {
@@ -33,48 +33,48 @@ static void add_text(struct kap_buf *b, struct kap_str text)
     }
     kap_text_add_valid(&valid, text);
     const struct kap_str s = kap_buf_str(&valid);
-    size_t room = 0;
+    size_t space_left = 0;
     for (size_t i = 0; i < s.n;) {
         uint32_t rune;
         const size_t n = kap_utf8_decode(s.p + i, s.n - i, &rune);
-        if (room < 3 * n) {
+        if (space_left < 3 * n) {
             kap_buf_adds(b, i ? "?=\r\n =?UTF-8?Q?" : "=?UTF-8?Q?");
-            room = WORD_BYTES + 3;
+            space_left = WORD_BYTES + 3;
         }
         for (size_t k = 0; k < n; k++)
             kap_buf_addf(b, "=%02X", (unsigned char)s.p[i + k]);
-        room -= 3 * n;
+        space_left -= 3 * n;
         i += n;
     }
     kap_buf_adds(b, "?=");
 }
 
 /* Texts of several lines, with a space for each break. */
-static struct kap_str one_line(struct kap_str s, struct kap_arena *arena)
+static struct kap_str join_lines(struct kap_str s, struct kap_arena *arena)
 {
     s = kap_str_trim(s);
     char *line = kap_arena_raw(arena, s.n + 1);
     size_t n = 0;
-    bool broken = false;
+    bool is_after_break = false;
     for (size_t i = 0; i < s.n; i++) {
-        const bool breaks = s.p[i] == '\n' || s.p[i] == '\r' || s.p[i] == '\t';
-        if (breaks && line[n - 1] == ' ')
-            broken = true;
-        if (!broken || !(breaks || s.p[i] == ' '))
-            line[n++] = breaks ? ' ' : s.p[i];
-        broken = breaks || (broken && s.p[i] == ' ');
+        const bool is_break = s.p[i] == '\n' || s.p[i] == '\r' || s.p[i] == '\t';
+        if (is_break && line[n - 1] == ' ')
+            is_after_break = true;
+        if (!is_after_break || !(is_break || s.p[i] == ' '))
+            line[n++] = is_break ? ' ' : s.p[i];
+        is_after_break = is_break || (is_after_break && s.p[i] == ' ');
     }
     return kap_strn(line, n);
 }
 
-static void header(struct kap_buf *b, const char *name, struct kap_str value)
+static void add_header(struct kap_buf *b, const char *name, struct kap_str value)
 {
     kap_buf_addf(b, "%s: ", name);
-    add_text(b, value);
+    add_header_text(b, value);
     kap_buf_adds(b, "\r\n");
 }
 
-struct kap_str kap_mail_address(struct kap_str s)
+struct kap_str kap_mail_get_address(struct kap_str s)
 {
     const char *open = memrchr(s.p, '<', s.n);
     const char *close = open ? memchr(open, '>', (size_t)(s.p + s.n - open)) : NULL;
@@ -82,9 +82,9 @@ struct kap_str kap_mail_address(struct kap_str s)
 }
 
 /* The first mailbox of a list ends at a comma behind its address; one before that is part of the name: "Doe, Bob <bob@x>". */
-static size_t end_of_mailbox(struct kap_str list)
+static size_t find_mailbox_end(struct kap_str list)
 {
-    bool quoted = false, address = false;
+    bool quoted = false, has_address = false;
     for (size_t i = 0; i < list.n; i++) {
         const char c = list.p[i];
         if (c == '"')
@@ -92,8 +92,8 @@ static size_t end_of_mailbox(struct kap_str list)
         else if (quoted)
             i += c == '\\';
         else if (c == '@')
-            address = true;
-        else if (address && (c == ',' || c == ';'))
+            has_address = true;
+        else if (has_address && (c == ',' || c == ';'))
             return i;
     }
     return list.n;
@@ -102,12 +102,12 @@ static size_t end_of_mailbox(struct kap_str list)
 void kap_mail_add_list(struct kap_strings *to, struct kap_str list, struct kap_arena *arena)
 {
     while (list.n) {
-        const size_t end = end_of_mailbox(list), past = end + (end < list.n);
+        const size_t end = find_mailbox_end(list), past = end + (end < list.n);
         struct kap_str one = kap_str_trim(kap_strn(list.p, end));
         list = kap_strn(list.p + past, list.n - past);
         while (one.n && strchr(",; ", *one.p)) /* of a list that a tag has left empty */
             one = kap_strn(one.p + 1, one.n - 1);
-        const struct kap_str address = kap_mail_address(one);
+        const struct kap_str address = kap_mail_get_address(one);
         if (address.n == 0 || *address.p == '@') /* a tag that is missing has left "Ann <>" or "@example.org" */
             continue;
         struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, to->n + 1);
@@ -131,7 +131,7 @@ static void add_name(struct kap_buf *b, struct kap_str name)
             i += quoted && name.p[i] == '\\' && i + 2 < name.n;
             kap_buf_addc(&bare, name.p[i]);
         }
-        add_text(b, kap_buf_str(&bare));
+        add_header_text(b, kap_buf_str(&bare));
     } else if (quoted || !special) {
         kap_buf_add(b, name);
     } else {
@@ -145,7 +145,7 @@ static void add_name(struct kap_buf *b, struct kap_str name)
 /* Only the name may be an encoded word, never the address. */
 static void add_mailbox(struct kap_buf *b, struct kap_str s)
 {
-    const struct kap_str address = kap_mail_address(s);
+    const struct kap_str address = kap_mail_get_address(s);
     const struct kap_str name = address.p > s.p ? kap_str_trim(kap_strn(s.p, (size_t)(address.p - s.p) - 1))
                                                 : KAP_STR("");
     if (name.n == 0) {
@@ -156,7 +156,7 @@ static void add_mailbox(struct kap_buf *b, struct kap_str s)
     kap_buf_addf(b, " <%.*s>", KAP_STR_ARG(address));
 }
 
-static void mailboxes(struct kap_buf *b, const char *name, struct kap_strings all)
+static void add_mailbox_header(struct kap_buf *b, const char *name, struct kap_strings all)
 {
     kap_buf_addf(b, "%s: ", name);
     for (size_t i = 0; i < all.n; i++) {
@@ -169,7 +169,7 @@ static void mailboxes(struct kap_buf *b, const char *name, struct kap_strings al
 /* --- parts --- */
 
 /* RFC 2045, 6.7. Lines end with CR LF, however the text has them. */
-static void quoted_printable(struct kap_buf *b, struct kap_str s)
+static void add_quoted_printable(struct kap_buf *b, struct kap_str s)
 {
     size_t column = 0;
     for (size_t i = 0; i < s.n; i++) {
@@ -199,7 +199,7 @@ static void quoted_printable(struct kap_buf *b, struct kap_str s)
     kap_buf_adds(b, "\r\n");
 }
 
-static bool begins(struct kap_str s, const char *word)
+static bool has_prefix_nocase(struct kap_str s, const char *word)
 {
     const size_t n = strlen(word);
     return s.n >= n && strncasecmp(s.p, word, n) == 0;
@@ -209,29 +209,31 @@ static bool begins(struct kap_str s, const char *word)
 static struct kap_str skip_tag(struct kap_str s, struct kap_buf *out)
 {
     static const char *const breaks[] = { "<br", "</p", "</div", "</tr", "</li", "</h", "</table" };
-    const char *hidden = begins(s, "<style") ? "</style" : begins(s, "<script") ? "</script" : NULL;
+    const char *hidden = has_prefix_nocase(s, "<style")    ? "</style"
+                         : has_prefix_nocase(s, "<script") ? "</script"
+                                                           : NULL;
     for (size_t i = 0; i < KAP_COUNT(breaks); i++) {
-        if (begins(s, breaks[i])) {
+        if (has_prefix_nocase(s, breaks[i])) {
             kap_buf_addc(out, '\n');
             break;
         }
     }
-    if (begins(s, "</td") || begins(s, "</th"))
+    if (has_prefix_nocase(s, "</td") || has_prefix_nocase(s, "</th"))
         kap_buf_addc(out, ' ');
-    while (hidden && s.n && !begins(s, hidden))
+    while (hidden && s.n && !has_prefix_nocase(s, hidden))
         s = kap_strn(s.p + 1, s.n - 1);
     const char *end = s.n ? memchr(s.p, '>', s.n) : NULL;
     return end ? kap_strn(end + 1, (size_t)(s.p + s.n - end) - 1) : KAP_STR("");
 }
 
 /* "&#252;" or "&#xfc;"; returns its length, 0: it is none. */
-static size_t add_numbered(struct kap_buf *out, struct kap_str s)
+static size_t add_numeric_entity(struct kap_buf *out, struct kap_str s)
 {
     uint32_t rune = 0;
     char text[4];
-    const bool hex = begins(s, "&#x");
+    const bool hex = has_prefix_nocase(s, "&#x");
     size_t i = hex ? 3 : 2;
-    for (; begins(s, "&#") && i < KAP_MIN(s.n, (size_t)10) && isxdigit((unsigned char)s.p[i]); i++)
+    for (; has_prefix_nocase(s, "&#") && i < KAP_MIN(s.n, (size_t)10) && isxdigit((unsigned char)s.p[i]); i++)
         rune = hex ? 16 * rune + (uint32_t)(isdigit((unsigned char)s.p[i]) ? s.p[i] - '0' : (s.p[i] | 0x20) - 'a' + 10)
                    : 10 * rune + (uint32_t)(s.p[i] - '0');
     if (rune == 0 || i >= s.n || s.p[i] != ';')
@@ -240,7 +242,7 @@ static size_t add_numbered(struct kap_buf *out, struct kap_str s)
     return i + 1;
 }
 
-void kap_mail_plain(struct kap_buf *out, struct kap_str html)
+void kap_mail_html_to_text(struct kap_buf *out, struct kap_str html)
 {
     static const struct {
         const char *entity, *text;
@@ -255,12 +257,12 @@ void kap_mail_plain(struct kap_buf *out, struct kap_str html)
             continue;
         }
         size_t k = 0;
-        const size_t numbered = add_numbered(out, html);
-        if (numbered) {
-            html = kap_strn(html.p + numbered, html.n - numbered);
+        const size_t entity_length = add_numeric_entity(out, html);
+        if (entity_length) {
+            html = kap_strn(html.p + entity_length, html.n - entity_length);
             continue;
         }
-        while (k < KAP_COUNT(entities) && !begins(html, entities[k].entity))
+        while (k < KAP_COUNT(entities) && !has_prefix_nocase(html, entities[k].entity))
             k++;
         const size_t n = k < KAP_COUNT(entities) ? strlen(entities[k].entity) : 1;
         if (k < KAP_COUNT(entities))
@@ -271,18 +273,18 @@ void kap_mail_plain(struct kap_buf *out, struct kap_str html)
     }
 }
 
-static void part(struct kap_buf *b, const char *boundary, const char *type, struct kap_str text)
+static void add_part(struct kap_buf *b, const char *boundary, const char *type, struct kap_str text)
 {
     kap_buf_addf(b,
                  "--%s\r\nContent-Type: text/%s; charset=UTF-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n",
                  boundary, type);
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
     kap_text_add_valid(&valid, text);
-    quoted_printable(b, kap_buf_str(&valid));
+    add_quoted_printable(b, kap_buf_str(&valid));
 }
 
 /* The same for every attempt and on every member, so that a mailbox shows one. */
-static uint64_t identity(const struct kap_event *ev)
+static uint64_t hash_event_identity(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id };
@@ -295,7 +297,7 @@ static uint64_t identity(const struct kap_event *ev)
 }
 
 /* The details below a message that is too long for a subject. */
-static struct kap_str with_message(struct kap_str message, struct kap_str html, struct kap_arena *arena)
+static struct kap_str prepend_message(struct kap_str message, struct kap_str html, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, "<pre>");
@@ -306,7 +308,7 @@ static struct kap_str with_message(struct kap_str message, struct kap_str html, 
 }
 
 /* Links stand before the end of a whole document. */
-static struct kap_str with_links(struct kap_str html, struct kap_str links, struct kap_arena *arena)
+static struct kap_str insert_links(struct kap_str html, struct kap_str links, struct kap_arena *arena)
 {
     if (links.n == 0)
         return html;
@@ -321,24 +323,24 @@ void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct 
     KAP_AUTO_BUF struct kap_buf all = { 0 }, date = { 0 }, plain = { 0 };
     for (size_t i = 0; i < m->to.n; i++)
         kap_buf_addf(&all, "%s%.*s", i ? ", " : "", KAP_STR_ARG(m->to.v[i]));
-    const unsigned long long id = identity(ev), to = kap_str_hash(kap_buf_str(&all));
+    const unsigned long long id = hash_event_identity(ev), to = kap_str_hash(kap_buf_str(&all));
     const char *boundary = kap_arena_printf(arena, "=_%016llx%016llx", id, to);
-    const struct kap_str message = one_line(ev->message, arena), subject = kap_cut(message, SUBJECT_CHARS, arena);
-    struct kap_str html = kap_event_details(ev, arena), from = m->from;
+    const struct kap_str message = join_lines(ev->message, arena), subject = kap_cut(message, SUBJECT_CHARS, arena);
+    struct kap_str html = kap_event_get_details(ev, arena), from = m->from;
     if (subject.p != message.p && m->plain.n == 0)
-        html = with_message(ev->message, html, arena);
+        html = prepend_message(ev->message, html, arena);
     kap_time_format(&date, m->sent_ns, KAP_STR("Mon, 02 Jan 2006 15:04:05 +0000"));
-    mailboxes(out, "From", (struct kap_strings){ &from, 1 });
-    mailboxes(out, "To", m->to);
-    header(out, "Subject", subject);
-    header(out, "Date", kap_buf_str(&date));
+    add_mailbox_header(out, "From", (struct kap_strings){ &from, 1 });
+    add_mailbox_header(out, "To", m->to);
+    add_header(out, "Subject", subject);
+    add_header(out, "Date", kap_buf_str(&date));
     kap_buf_addf(out, "Message-ID: <%016llx.%016llx@kapacitor>\r\nMIME-Version: 1.0\r\n", id, to);
     kap_buf_addf(out, "Content-Type: multipart/alternative; boundary=\"%s\"\r\n\r\n", boundary);
     kap_buf_add(&plain, m->plain);
     if (m->plain.n == 0)
-        kap_mail_plain(&plain, html);
+        kap_mail_html_to_text(&plain, html);
     kap_buf_add(&plain, m->plain_links);
-    part(out, boundary, "plain", kap_buf_str(&plain));
-    part(out, boundary, "html", with_links(html, m->links, arena));
+    add_part(out, boundary, "plain", kap_buf_str(&plain));
+    add_part(out, boundary, "html", insert_links(html, m->html_links, arena));
     kap_buf_addf(out, "--%s--\r\n", boundary);
 }

@@ -8,15 +8,15 @@
 
 enum { ENTITY_BYTES = 10, LINK_BYTES = 2000, TAGS_MAX = 32 };
 
-static struct kap_str part(struct kap_str s, size_t from, size_t to)
+static struct kap_str slice(struct kap_str s, size_t from, size_t to)
 {
     return kap_strn(s.p + from, to - from);
 }
 
 /* Where what begins at `i` ends, if it is an entity, a tag or a link; else i. */
-static size_t end_of_unit(struct kap_str s, size_t i)
+static size_t find_unit_end(struct kap_str s, size_t i)
 {
-    const struct kap_str rest = part(s, i, KAP_MIN(s.n, i + LINK_BYTES));
+    const struct kap_str rest = slice(s, i, KAP_MIN(s.n, i + LINK_BYTES));
     size_t n = 1;
     const char *end = NULL;
     if (rest.p[0] == '&') {
@@ -33,10 +33,10 @@ static size_t end_of_unit(struct kap_str s, size_t i)
 }
 
 /* n, or before the entity, tag or link that it is in. */
-static size_t before_unit(struct kap_str s, size_t n)
+static size_t find_safe_cut(struct kap_str s, size_t n)
 {
     for (size_t i = 0; i < n;) {
-        const size_t end = s.p[i] && strchr("&<[", s.p[i]) ? end_of_unit(s, i) : i;
+        const size_t end = s.p[i] && strchr("&<[", s.p[i]) ? find_unit_end(s, i) : i;
         if (end > n)
             return i;
         i = KAP_MAX(end, i + 1);
@@ -63,7 +63,7 @@ static void close_tags(struct kap_str s, struct kap_buf *out)
     struct kap_str open[TAGS_MAX];
     size_t n = 0;
     for (size_t i = 0; i < s.n; i++) {
-        const size_t end = s.p[i] == '<' ? end_of_unit(s, i) : i;
+        const size_t end = s.p[i] == '<' ? find_unit_end(s, i) : i;
         if (end == i)
             continue;
         size_t name = i + 1;
@@ -72,7 +72,7 @@ static void close_tags(struct kap_str s, struct kap_buf *out)
         if (s.p[i + 1] == '/')
             n -= n > 0;
         else if (n < TAGS_MAX && name > i + 1)
-            open[n++] = part(s, i + 1, name);
+            open[n++] = slice(s, i + 1, name);
         i = end - 1;
     }
     while (n > 0) {
@@ -81,18 +81,18 @@ static void close_tags(struct kap_str s, struct kap_buf *out)
     }
 }
 
-struct kap_str kap_cut_markup(struct kap_str s, size_t most, enum kap_markup markup, struct kap_arena *arena)
+struct kap_str kap_cut_markup(struct kap_str s, size_t max_chars, enum kap_markup markup, struct kap_arena *arena)
 {
-    KAP_AUTO_BUF struct kap_buf ends = { 0 };
-    size_t n = kap_prefix(s, most);
+    KAP_AUTO_BUF struct kap_buf closing = { 0 };
+    size_t n = kap_prefix_length(s, max_chars);
     if (n == s.n)
         return s;
-    for (size_t room = 0;; room = ends.n) { /* for the ends; with less text there may be fewer of them */
-        n = before_unit(s, kap_prefix(s, most - 1 - room));
-        kap_buf_reset(&ends);
-        (markup == KAP_HTML ? close_tags : close_code)(part(s, 0, n), &ends);
-        if (ends.n <= room || ends.n >= most)
+    for (size_t reserved = 0;; reserved = closing.n) { /* for the ends; with less text there may be fewer of them */
+        n = find_safe_cut(s, kap_prefix_length(s, max_chars - 1 - reserved));
+        kap_buf_reset(&closing);
+        (markup == KAP_HTML ? close_tags : close_code)(slice(s, 0, n), &closing);
+        if (closing.n <= reserved || closing.n >= max_chars)
             break;
     }
-    return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS "%s", (int)n, s.p, ends.n ? ends.p : ""));
+    return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS "%s", (int)n, s.p, closing.n ? closing.p : ""));
 }

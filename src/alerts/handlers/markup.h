@@ -13,6 +13,6 @@ enum kap_markup {
 
 /* As kap_cut(): at most so many characters, and "…" at the end. No link, tag or entity is left half, and what is open (a block of
  * code, <b>) is closed. */
-struct kap_str kap_cut_markup(struct kap_str s, size_t most, enum kap_markup markup, struct kap_arena *arena);
+struct kap_str kap_cut_markup(struct kap_str s, size_t max_chars, enum kap_markup markup, struct kap_arena *arena);
 
 #endif

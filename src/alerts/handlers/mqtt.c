@@ -22,8 +22,8 @@ struct config {
     struct kap_str name, url, client_id, username, password, ssl_ca, ssl_cert, ssl_key;
 };
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_text(&((struct options *)options)->topic, arena, args, nargs, 0, "mqtt", err);
 }
@@ -31,8 +31,8 @@ static enum kap_status args(void *options, struct kap_arena *arena, const struct
 static const char *const qos_names[] = { "at-most-once", "at-least-once", "exactly-once" };
 
 /* The quality of service by its name; a number is read by the table. */
-static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
-                              struct kap_error *err)
+static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                                   struct kap_error *err)
 {
     const char *name = strcasecmp(key, "qos") == 0 ? json_string_value(value) : NULL;
     if (!name)
@@ -70,18 +70,18 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->name = KAP_STR("default");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     if (o->topic.n == 0)
@@ -96,12 +96,12 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 struct address {
     const char *host_port;
     const char *username, *password; /* NULL: the URL names none */
-    bool tls, websocket;
+    bool uses_tls, uses_websocket;
     struct kap_str path; /* of a WebSocket, "/mqtt" */
 };
 
 /* "tcp://user:password@host:port/"; false: not of that form. */
-static bool read_url(struct kap_str text, struct kap_arena *arena, struct address *a)
+static bool parse_url(struct kap_str text, struct kap_arena *arena, struct address *a)
 {
     const struct kap_url url = kap_url_split_at_slash(kap_str_trim(text));
     static const struct {
@@ -121,8 +121,8 @@ static bool read_url(struct kap_str text, struct kap_arena *arena, struct addres
     *a = (struct address){ .host_port = kap_arena_printf(arena, KAP_HOST_FORMAT ":%d", KAP_HOST_ARG(given.name), port),
                            .username = url.login.n ? kap_percent_decode(arena, url.user, 0).p : NULL,
                            .password = url.login.n ? kap_percent_decode(arena, url.password, 0).p : NULL,
-                           .tls = schemes[i].tls,
-                           .websocket = schemes[i].websocket,
+                           .uses_tls = schemes[i].tls,
+                           .uses_websocket = schemes[i].websocket,
                            .path = kap_or(url.rest, KAP_STR("/")) };
     return given.name.n && !kap_host_needs_brackets(given.host) && port > 0;
 }
@@ -133,11 +133,11 @@ static const char *precheck(const void *options, const void *config)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct address address;
-    return !config || read_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
+    return !config || parse_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
 }
 
 /* Wildcards, control characters and noncharacters are no part of a topic name (MQTT 3.1.1, 1.5.3 and 4.7.1). */
-static bool fits_topic(uint32_t c)
+static bool is_topic_character(uint32_t c)
 {
     const bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f);
     const bool is_noncharacter = (c >= 0xfdd0 && c <= 0xfdef) || (c & 0xfffe) == 0xfffe;
@@ -145,7 +145,7 @@ static bool fits_topic(uint32_t c)
 }
 
 /* A tag in the topic may have any characters. */
-static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
+static struct kap_str sanitize_topic(struct kap_str rendered, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 }, topic = { 0 };
     kap_text_add_valid(&valid, rendered);
@@ -153,24 +153,24 @@ static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
         uint32_t c = 0;
         n = kap_utf8_decode(valid.p + i, valid.n - i, &c);
         n = KAP_MAX(n, (size_t)1);
-        kap_buf_add(&topic, fits_topic(c) ? kap_strn(valid.p + i, n) : KAP_STR("_"));
+        kap_buf_add(&topic, is_topic_character(c) ? kap_strn(valid.p + i, n) : KAP_STR("_"));
     }
     return kap_arena_str(arena, kap_buf_str(&topic));
 }
 
-static struct kap_mqtt_broker broker_of(const struct config *c, const struct address *a,
-                                        const struct kap_handler_env *env)
+static struct kap_mqtt_broker make_broker(const struct config *c, const struct address *a,
+                                          const struct kap_handler_env *env)
 {
     const struct kap_channel_options channel = {
         .address = a->host_port,
-        .tls = a->tls,
-        .is_http = a->websocket,
+        .uses_tls = a->uses_tls,
+        .is_http = a->uses_websocket,
         .ca_file = c->ssl_ca.n ? c->ssl_ca.p : NULL,
         .cert_file = c->ssl_cert.n ? c->ssl_cert.p : NULL,
         .key_file = c->ssl_key.n ? c->ssl_key.p : NULL,
         .skip_verify = c->insecure_skip_verify,
         .timeout_ns = TIMEOUT_NS,
-        .cancel = env->ends,
+        .cancel = env->is_stopping,
     };
     return (struct kap_mqtt_broker){ .channel = channel,
                                      .path = a->path,
@@ -179,34 +179,34 @@ static struct kap_mqtt_broker broker_of(const struct config *c, const struct add
                                      .password = c->username.n ? c->password.p : a->password };
 }
 
-static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str topic;
     struct address address;
-    if (!read_url(c->url, arena, &address)) {
+    if (!parse_url(c->url, arena, &address)) {
         kap_fail(err, KAP_EINVAL, "mqtt: %s", BAD_URL);
         return KAP_GIVE_UP;
     }
     if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
         return KAP_GIVE_UP;
-    kap_say(env, ev->message);
-    const struct kap_mqtt_broker broker = broker_of(c, &address, env);
+    kap_record_content(env, ev->message);
+    const struct kap_mqtt_broker broker = make_broker(c, &address, env);
     const struct kap_mqtt_message msg = {
-        .topic = topic_of(topic, arena), .text = ev->message, .qos = (int)o->qos, .retained = o->retained
+        .topic = sanitize_topic(topic, arena), .text = ev->message, .qos = (int)o->qos, .retained = o->retained
     };
     return kap_mqtt_send(&broker, &msg, env, err);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "broker-name", NULL, NULL },       { "topic", NULL, "\"\"" },  { "message", ".message", "\"test MQTT message\"" },
     { "qos", NULL, "\"at-most-once\"" }, { "retained", NULL, NULL }, { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "name", "must specify a name for the mqtt broker" },
     { "url", "must specify a url for mqtt service" },
     { 0 },
@@ -219,21 +219,21 @@ const struct kap_handler_type kap_handler_mqtt = {
     .doc = "Publishes the message of each event to an MQTT broker.",
     .signature = "(topic string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
-    .option = option,
-    .check = check,
-    .inline_failed = "failed to create MQTT handler",
+    .option = read_option,
+    .check = check_options,
+    .inline_error_prefix = "failed to create MQTT handler",
     .precheck = precheck,
     .section = "mqtt",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
+    .config_needs = required_keys,
+    .tests = test_params,
     .config_many = true,
     .config_name = "name",
-    .named_by = offsetof(struct options, broker),
-    .send = send,
+    .config_name_offset = offsetof(struct options, broker),
+    .send = send_event,
 };

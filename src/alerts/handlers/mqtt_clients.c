@@ -17,7 +17,7 @@ enum { CLOSINGS_MAX = 3 };   /* MQTT 3.1.1 has no other way to refuse a message 
 struct client {
     struct kap_timer timer;
     pthread_cond_t turn_ended;
-    uint64_t tickets, turn;
+    uint64_t next_ticket, turn;
     /* The thread whose ticket is `turn` owns the rest. */
     struct kap_mqtt_session session;
     struct kap_buf settings; /* of the session, or of the failure */
@@ -31,7 +31,7 @@ static struct kap_map *clients;                             /* by address and cl
 static void take_turn(struct client *c)
 {
     kap_lock(&lock);
-    const uint64_t ticket = c->tickets++;
+    const uint64_t ticket = c->next_ticket++;
     while (c->turn != ticket)
         kap_cond_wait(&c->turn_ended, &lock);
     kap_unlock(&lock);
@@ -74,12 +74,12 @@ static struct client *get_client(const struct kap_mqtt_broker *broker)
     return c;
 }
 
-static void follow_settings(struct client *c, const struct kap_mqtt_broker *b)
+static void apply_settings(struct client *c, const struct kap_mqtt_broker *b)
 {
     const char *const texts[] = { b->username, b->password, b->channel.ca_file, b->channel.cert_file,
                                   b->channel.key_file };
     KAP_AUTO_BUF struct kap_buf settings = { 0 };
-    kap_buf_addf(&settings, "%d%d%d%.*s", b->channel.tls, b->channel.is_http, b->channel.skip_verify,
+    kap_buf_addf(&settings, "%d%d%d%.*s", b->channel.uses_tls, b->channel.is_http, b->channel.skip_verify,
                  KAP_STR_ARG(b->path));
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         kap_buf_addf(&settings, "\n%s", texts[i] ? texts[i] : "");
@@ -97,11 +97,11 @@ static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_b
                                        struct kap_error *err)
 {
     for (int closings = 0; closings < CLOSINGS_MAX; closings++) {
-        if (kap_server_ends(env))
+        if (kap_server_is_stopping(env))
             return kap_fail(err, KAP_ESTATE, "the server is stopping");
         if (closings)
             kap_sleep(RECONNECT_NS);
-        kap_mqtt_check_session(&c->session, env->careful ? 0 : TRUST_NS);
+        kap_mqtt_check_session(&c->session, env->must_verify_connection ? 0 : TRUST_NS);
         if (!c->session.channel) {
             KAP_TRY(kap_mqtt_open_session(&c->session, broker, err));
             kap_timer_within(&c->timer, PING_EVERY_NS);
@@ -110,7 +110,7 @@ static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_b
             kap_mqtt_check_session(&c->session, 0);
         if (!c->session.channel)
             return kap_fail(err, KAP_EIO, "the broker does not respond after the login");
-        if (!kap_may_leave(env))
+        if (!kap_may_send(env))
             return kap_fail(err, KAP_ESTATE, "another member may deliver the message");
         const enum kap_status status = kap_mqtt_publish_message(&c->session, m, env, err);
         if (status != KAP_EIO)
@@ -126,13 +126,13 @@ static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_b
 static enum kap_status deliver_in_turn(const struct kap_mqtt_broker *broker, const struct kap_mqtt_message *m,
                                        const struct kap_handler_env *env, struct kap_error *err)
 {
-    const int64_t came_ns = kap_clock_mono(&kap_clock_system);
+    const int64_t arrived_ns = kap_clock_mono(&kap_clock_system);
     struct client *c = get_client(broker);
     enum kap_status status = KAP_EIO;
     take_turn(c);
-    follow_settings(c, broker);
+    apply_settings(c, broker);
     struct kap_error why = c->failure;
-    if (c->failed_ns <= came_ns) {
+    if (c->failed_ns <= arrived_ns) {
         status = deliver_message(c, broker, m, env, &why);
         c->used_ns = kap_clock_mono(&kap_clock_system);
         if (status == KAP_EIO || status == KAP_ETIMEOUT) {

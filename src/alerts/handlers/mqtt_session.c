@@ -9,12 +9,12 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#define PING_NS (3 * KAP_S)
+#define PING_TIMEOUT_NS (3 * KAP_S)
 
 /* http://docs.oasis-open.org/mqtt/mqtt/v3.1.1: types of packets, with the flags that they must have */
 enum { CONNECT = 0x10, CONNACK = 0x20, PUBLISH = 0x30, PUBACK = 0x40, PUBREC = 0x50, PUBREL = 0x62, PUBCOMP = 0x70 };
-enum { PINGREQ = 0xC0, PINGRESP = 0xD0, DISCONNECT = 0xE0, TYPE = 0xF0 };
-enum { USUAL_ANSWER_MS = 250, ANSWER_MAX = 1024 };
+enum { PINGREQ = 0xC0, PINGRESP = 0xD0, DISCONNECT = 0xE0, TYPE_MASK = 0xF0 };
+enum { USUAL_RESPONSE_MS = 250, RESPONSE_MAX_BYTES = 1024 };
 enum { TEXT_MAX = 65535, PACKET_MAX = (1 << 28) - 1 };
 
 static enum kap_status receive(struct kap_mqtt_session *s, void *to, size_t n, struct kap_error *err)
@@ -23,7 +23,7 @@ static enum kap_status receive(struct kap_mqtt_session *s, void *to, size_t n, s
                                 : kap_channel_read(s->channel, to, n, err);
 }
 
-static void add_text(struct kap_buf *b, struct kap_str s)
+static void add_string(struct kap_buf *b, struct kap_str s)
 {
     kap_buf_addc(b, (char)(s.n >> 8));
     kap_buf_addc(b, (char)s.n);
@@ -45,10 +45,10 @@ static enum kap_status send_packet(struct kap_mqtt_session *s, int head, struct 
 }
 
 /* The answer to what was sent: its two bytes. */
-static enum kap_status wait_for(struct kap_mqtt_session *s, int type, unsigned char ret[2], struct kap_error *err)
+static enum kap_status await_packet(struct kap_mqtt_session *s, int type, unsigned char ret[2], struct kap_error *err)
 {
-    unsigned char head = 0, part, body[ANSWER_MAX] = { 0 };
-    while ((head & TYPE) != type) {
+    unsigned char head = 0, part, body[RESPONSE_MAX_BYTES] = { 0 };
+    while ((head & TYPE_MASK) != type) {
         size_t n = 0;
         int shift = 0;
         KAP_TRY(receive(s, &head, 1, err));
@@ -57,12 +57,12 @@ static enum kap_status wait_for(struct kap_mqtt_session *s, int type, unsigned c
             n |= (size_t)(part & 127) << shift;
             shift += 7;
         } while (part & 128 && shift < 28);
-        if (n > sizeof body || ((head & TYPE) == type && type != PINGRESP && n < 2))
+        if (n > sizeof body || ((head & TYPE_MASK) == type && type != PINGRESP && n < 2))
             return kap_fail(err, KAP_EIO, "the broker does not support MQTT 3.1.1");
         KAP_TRY(receive(s, body, n, err));
     }
     memcpy(ret, body, 2);
-    s->heard_ns = kap_clock_mono(&kap_clock_system);
+    s->last_response_ns = kap_clock_mono(&kap_clock_system);
     return KAP_OK;
 }
 
@@ -72,26 +72,26 @@ static enum kap_status log_in(struct kap_mqtt_session *s, const struct kap_mqtt_
     static const char *const refusals[] = { "it does not support MQTT 3.1.1", "it does not take the client ID",
                                             "it is not available", "wrong username or password", "not authorized" };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    unsigned char answer[2];
+    unsigned char response[2];
     if (s->websocket.channel)
         KAP_TRY(kap_websocket_begin(&s->websocket, broker->channel.address, broker->path, "mqtt", err));
-    add_text(&body, KAP_STR("MQTT"));
+    add_string(&body, KAP_STR("MQTT"));
     kap_buf_addc(&body, LEVEL);
     kap_buf_addc(&body, (char)(CLEAN | (broker->username ? HAS_USERNAME : 0) |
                                (broker->username && broker->password ? HAS_PASSWORD : 0)));
     kap_buf_addc(&body, 0);
     kap_buf_addc(&body, KAP_MQTT_KEEP_ALIVE_S);
-    add_text(&body, kap_str(broker->client_id));
+    add_string(&body, kap_str(broker->client_id));
     if (broker->username)
-        add_text(&body, kap_str(broker->username));
+        add_string(&body, kap_str(broker->username));
     if (broker->username && broker->password)
-        add_text(&body, kap_str(broker->password));
+        add_string(&body, kap_str(broker->password));
     KAP_TRY(send_packet(s, CONNECT, kap_buf_str(&body), err));
-    KAP_TRY(wait_for(s, CONNACK, answer, err));
-    if (answer[1] == 0)
+    KAP_TRY(await_packet(s, CONNACK, response, err));
+    if (response[1] == 0)
         return KAP_OK;
     return kap_fail(err, KAP_EIO, "the broker refused: %s",
-                    answer[1] <= KAP_COUNT(refusals) ? refusals[answer[1] - 1] : "no reason is known");
+                    response[1] <= KAP_COUNT(refusals) ? refusals[response[1] - 1] : "no reason is known");
 }
 
 /* The end of the connection counts as input. */
@@ -107,21 +107,21 @@ static enum kap_status publish(struct kap_mqtt_session *s, const struct kap_mqtt
     s->packet_id = s->packet_id % UINT16_MAX + 1;
     const char id[2] = { (char)(s->packet_id >> 8), (char)s->packet_id };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    unsigned char answer[2];
-    add_text(&body, m->topic);
+    unsigned char response[2];
+    add_string(&body, m->topic);
     if (m->qos)
         kap_buf_addn(&body, id, sizeof id);
     kap_buf_add(&body, m->text);
     KAP_TRY(send_packet(s, PUBLISH | m->qos << 1 | m->retained, kap_buf_str(&body), err));
     if (m->qos == 0) /* It has no confirmation of its own, but a broker reads packets in order. */
         KAP_TRY(send_packet(s, PINGREQ, KAP_STR(""), err));
-    if (!has_input(s, USUAL_ANSWER_MS) && !kap_tcp_taken(kap_channel_socket(s->channel), env, s->timeout_ns))
+    if (!has_input(s, USUAL_RESPONSE_MS) && !kap_tcp_await_ack(kap_channel_socket(s->channel), env, s->timeout_ns))
         return kap_fail(err, has_input(s, 0) ? KAP_EIO : KAP_ETIMEOUT, "the broker has not taken the message");
-    KAP_TRY(wait_for(s, confirmations[m->qos], answer, err));
+    KAP_TRY(await_packet(s, confirmations[m->qos], response, err));
     if (m->qos < 2)
         return KAP_OK;
     KAP_TRY(send_packet(s, PUBREL, kap_strn(id, sizeof id), err));
-    return wait_for(s, PUBCOMP, answer, err);
+    return await_packet(s, PUBCOMP, response, err);
 }
 
 const char *kap_mqtt_find_flaw(const struct kap_mqtt_broker *broker, const struct kap_mqtt_message *m)
@@ -156,24 +156,24 @@ enum kap_status kap_mqtt_open_session(struct kap_mqtt_session *s, const struct k
     KAP_TRY(kap_channel_open(&broker->channel, &s->channel, err));
     s->websocket.channel = broker->channel.is_http ? s->channel : NULL;
     KAP_TRY(reset_on_failure(s, log_in(s, broker, err)));
-    kap_channel_commit(s->channel);
+    kap_channel_disable_cancel(s->channel);
     return KAP_OK;
 }
 
 void kap_mqtt_check_session(struct kap_mqtt_session *s, int64_t trust_ns)
 {
-    unsigned char answer[2];
-    if (!s->channel || (kap_clock_mono(&kap_clock_system) - s->heard_ns < trust_ns && !has_input(s, 0)))
+    unsigned char response[2];
+    if (!s->channel || (kap_clock_mono(&kap_clock_system) - s->last_response_ns < trust_ns && !has_input(s, 0)))
         return;
-    kap_channel_renew_limit(s->channel, PING_NS);
+    kap_channel_renew_deadline(s->channel, PING_TIMEOUT_NS);
     const enum kap_status sent = send_packet(s, PINGREQ, KAP_STR(""), NULL);
-    (void)reset_on_failure(s, sent == KAP_OK ? wait_for(s, PINGRESP, answer, NULL) : sent);
+    (void)reset_on_failure(s, sent == KAP_OK ? await_packet(s, PINGRESP, response, NULL) : sent);
 }
 
 enum kap_status kap_mqtt_publish_message(struct kap_mqtt_session *s, const struct kap_mqtt_message *m,
                                          const struct kap_handler_env *env, struct kap_error *err)
 {
-    kap_channel_renew_limit(s->channel, s->timeout_ns);
+    kap_channel_renew_deadline(s->channel, s->timeout_ns);
     return reset_on_failure(s, publish(s, m, env, err));
 }
 
@@ -181,7 +181,7 @@ void kap_mqtt_close_session(struct kap_mqtt_session *s)
 {
     if (!s->channel)
         return;
-    kap_channel_renew_limit(s->channel, 0);
+    kap_channel_renew_deadline(s->channel, 0);
     (void)send_packet(s, DISCONNECT, KAP_STR(""), NULL);
     kap_channel_close(KAP_STEAL(s->channel));
 }

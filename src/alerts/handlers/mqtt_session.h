@@ -25,7 +25,7 @@ struct kap_mqtt_session {
     struct kap_channel *channel;    /* NULL: the session is closed */
     struct kap_websocket websocket; /* without a channel, packets are sent as they are */
     int64_t timeout_ns;             /* of a message */
-    int64_t heard_ns;               /* the broker's latest response, by the monotonic clock */
+    int64_t last_response_ns;       /* the broker's latest response, by the monotonic clock */
     unsigned packet_id;
 };
 

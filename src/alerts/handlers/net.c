@@ -24,7 +24,7 @@ static int64_t mono_ns(void)
 }
 
 /* 0 when the socket is ready, else ETIMEDOUT or ECANCELED. With `env`, a stop of the server ends the wait. */
-static int wait_for(int fd, short events, int64_t until_ns, const struct kap_handler_env *env)
+static int wait_for_socket(int fd, short events, int64_t until_ns, const struct kap_handler_env *env)
 {
     enum { STOP_CHECK_MS = 100 };
     for (;;) {
@@ -35,7 +35,7 @@ static int wait_for(int fd, short events, int64_t until_ns, const struct kap_han
         const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, STOP_CHECK_MS));
         if (rc > 0 || (rc < 0 && errno != EINTR))
             return 0; /* the next call on the socket says what is wrong */
-        if ((env && kap_server_ends(env)) || kap_stop_is_overdue())
+        if ((env && kap_server_is_stopping(env)) || kap_stop_is_overdue())
             return ECANCELED;
     }
 }
@@ -50,7 +50,7 @@ static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct 
     socklen_t size = sizeof *error;
     *error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
     if (*error == EINPROGRESS) {
-        *error = wait_for(fd, POLLOUT, until_ns, env);
+        *error = wait_for_socket(fd, POLLOUT, until_ns, env);
         if (*error == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &size) < 0)
             *error = errno;
     }
@@ -68,7 +68,7 @@ static int send_all(int fd, struct kap_str data, int64_t until_ns)
             data.p += n;
             data.n -= (size_t)n;
         } else if (errno == EAGAIN) {
-            if (wait_for(fd, POLLOUT, until_ns, NULL) != 0)
+            if (wait_for_socket(fd, POLLOUT, until_ns, NULL) != 0)
                 return ETIMEDOUT;
         } else if (errno != EINTR) {
             return errno;
@@ -84,17 +84,17 @@ static bool is_closed(int fd)
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_state == TCP_CLOSE;
 }
 
-bool kap_tcp_taken(int fd, const struct kap_handler_env *env, int64_t timeout_ns)
+bool kap_tcp_await_ack(int fd, const struct kap_handler_env *env, int64_t timeout_ns)
 {
-    const struct linger none = { .l_onoff = 1 };
+    const struct linger reset_on_close = { .l_onoff = 1 };
     const int64_t began_ns = mono_ns();
     int unsent = 0;
     useconds_t pause_us = 50;
     for (bool was_closed = false; ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0; was_closed = is_closed(fd)) {
         const int64_t waited_ns = mono_ns() - began_ns;
         if (was_closed || waited_ns > timeout_ns || kap_stop_is_overdue() ||
-            (waited_ns > KAP_S && !kap_may_leave(env))) {
-            setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
+            (waited_ns > KAP_S && !kap_may_send(env))) {
+            setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset_on_close, sizeof reset_on_close);
             return false;
         }
         kap_sleep(pause_us * INT64_C(1000));
@@ -112,16 +112,16 @@ static int end_sending(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 ? errno : error;
 }
 
-static void read_answer(int fd, int64_t until_ns, struct kap_buf *answer)
+static void read_response(int fd, int64_t until_ns, struct kap_buf *response)
 {
     char chunk[512];
-    if (wait_for(fd, POLLIN, until_ns, NULL) != 0)
+    if (wait_for_socket(fd, POLLIN, until_ns, NULL) != 0)
         return;
     const ssize_t n = recv(fd, chunk, sizeof chunk, 0);
-    kap_buf_addn(answer, chunk, n > 0 ? (size_t)n : 0);
+    kap_buf_addn(response, chunk, n > 0 ? (size_t)n : 0);
 }
 
-enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *answer, struct kap_error *err)
+enum kap_status kap_tcp_exchange(const struct kap_tcp_call *call, struct kap_buf *response, struct kap_error *err)
 {
     const struct kap_address to = kap_address_split(call->address);
     if (!to.has_port)
@@ -129,7 +129,7 @@ enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *ans
     KAP_AUTO_FREE char *host = to.name.n ? kap_strndup(to.name.p, to.name.n) : kap_strdup("localhost");
     KAP_AUTO_FREE char *port = kap_strndup(to.port.p, to.port.n);
     const int64_t until_ns = mono_ns() + call->timeout_ns;
-    const struct kap_lookup lookup = { host, port, AF_UNSPEC, call->timeout_ns, call->env->ends };
+    const struct kap_lookup lookup = { host, port, AF_UNSPEC, call->timeout_ns, call->env->is_stopping };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct addrinfo *all;
     if (kap_look_up_host(&lookup, arena, &all, err) != KAP_OK) {
@@ -141,12 +141,12 @@ enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *ans
         fd = connect_one(a, until_ns, call->env, &error);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));
-    error = kap_may_leave(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;
-    if (error == 0 && answer)
-        read_answer(fd, mono_ns() + call->wait_ns, answer);
+    error = kap_may_send(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;
+    if (error == 0 && response)
+        read_response(fd, mono_ns() + call->response_wait_ns, response);
     if (error == 0)
         error = end_sending(fd);
-    if (error == 0 && !kap_tcp_taken(fd, call->env, until_ns - mono_ns()))
+    if (error == 0 && !kap_tcp_await_ack(fd, call->env, until_ns - mono_ns()))
         error = is_closed(fd) ? ECONNRESET : ETIMEDOUT;
     close(fd);
     return error ? kap_fail(err, KAP_EIO, "tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error)) : KAP_OK;

@@ -8,7 +8,7 @@
 /* https://docs.ntfy.sh/publish/#publish-as-json. A message of 4,096 bytes becomes an attachment, which a server refuses by default,
  * and a request of 8,192 bytes is refused. */
 enum { TEXT_BYTES = 4095, REQUEST_BYTES = 8191, TITLE_CHARS = 250, BUTTONS = 3 };
-enum { LEAST_TEXT_BYTES = 1024 }; /* links are left out before the message gets shorter */
+enum { MIN_TEXT_BYTES = 1024 }; /* links are left out before the message gets shorter */
 
 struct options {
     struct kap_str topic, title, click;
@@ -44,18 +44,18 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://ntfy.sh");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const int64_t priority = ((const struct options *)options)->priority;
     return priority < 0 || priority > 5
@@ -64,7 +64,7 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 }
 
 /* The server of a URL that was copied with its topic: ntfy is always at the root of its host. */
-static struct kap_str server_of(struct kap_str url, struct kap_str *topic)
+static struct kap_str split_server_url(struct kap_str url, struct kap_str *topic)
 {
     const struct kap_str rest = kap_url_split_at_slash(url).rest;
     struct kap_str path = rest.n ? kap_strn(rest.p + 1, rest.n - 1) : rest;
@@ -85,14 +85,14 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_key(j, "actions");
     kap_json_array(j);
     for (size_t i = 1; i < KAP_MIN(links->n, (size_t)BUTTONS + 1); i++) {
-        const bool answers = i <= links->nanswers;
+        const bool is_action = i <= links->nactions;
         kap_json_object(j);
-        kap_json_member_str(j, "action", answers ? KAP_STR("http") : KAP_STR("view"));
+        kap_json_member_str(j, "action", is_action ? KAP_STR("http") : KAP_STR("view"));
         kap_json_member_str(j, "label", links->all[i].text);
         kap_json_member_str(j, "url", links->all[i].url);
-        if (answers)
+        if (is_action)
             kap_json_member_str(j, "method", KAP_STR("POST"));
-        kap_json_member_bool(j, "clear", answers);
+        kap_json_member_bool(j, "clear", is_action);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -105,7 +105,7 @@ struct notification {
     struct kap_links links;
 };
 
-static void write_members(struct kap_json *j, const struct notification *n)
+static void write_notification(struct kap_json *j, const struct notification *n)
 {
     kap_json_member_str(j, "topic", n->topic);
     kap_json_member_str(j, "title", n->title);
@@ -118,30 +118,30 @@ static void write_members(struct kap_json *j, const struct notification *n)
 }
 
 /* Cuts the message to so many bytes. True: the request is small enough then. */
-static bool fits(struct notification *n, struct kap_str message, size_t bytes, struct kap_arena *arena)
+static bool try_message_size(struct notification *n, struct kap_str message, size_t bytes, struct kap_arena *arena)
 {
     KAP_AUTO_BODY struct kap_body body;
     n->message = kap_cut_bytes(message, bytes, arena);
-    write_members(kap_body_begin(&body), n);
+    write_notification(kap_body_begin(&body), n);
     return body.text.n + strlen("}\n") <= REQUEST_BYTES;
 }
 
 /* A byte takes up to six in JSON, so the longest message that fits is searched for. */
-static void fit(struct notification *n, struct kap_str given, struct kap_arena *arena)
+static void fit_message(struct notification *n, struct kap_str given, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 }; /* ntfy counts three bytes for each one that is not UTF-8 */
     kap_text_add_valid(&valid, kap_utf8_cut(given, 2 * (size_t)TEXT_BYTES));
     const struct kap_str message = kap_arena_str(arena, kap_buf_str(&valid));
-    if (fits(n, message, TEXT_BYTES, arena))
+    if (try_message_size(n, message, TEXT_BYTES, arena))
         return;
-    if (!fits(n, message, LEAST_TEXT_BYTES, arena))
+    if (!try_message_size(n, message, MIN_TEXT_BYTES, arena))
         n->click = KAP_STR("");
-    if (!fits(n, message, LEAST_TEXT_BYTES, arena))
+    if (!try_message_size(n, message, MIN_TEXT_BYTES, arena))
         n->links.n = 0;
     size_t low = strlen(KAP_ELLIPSIS), high = TEXT_BYTES;
     while (low < high) {
         const size_t middle = (low + high + 1) / 2;
-        if (fits(n, message, middle, arena))
+        if (try_message_size(n, message, middle, arena))
             low = middle;
         else
             high = middle - 1;
@@ -149,8 +149,8 @@ static void fit(struct notification *n, struct kap_str given, struct kap_arena *
     n->message = kap_cut_bytes(message, low, arena);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     static const int64_t priorities[] = { 3, 2, 4, 5 };
     static const char *const emoji[] = { "white_check_mark", "information_source", "warning", "rotating_light" };
@@ -164,15 +164,15 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
                               .title = kap_cut(title, TITLE_CHARS, arena),
                               .tags = o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 },
                               .priority = o->priority ? o->priority : priorities[ev->level] };
-    const struct kap_str server = server_of(c->url, &n.topic);
+    const struct kap_str server = split_server_url(c->url, &n.topic);
     if (n.topic.n == 0)
         return kap_fail(err, KAP_EINVAL, "ntfy: no topic is given");
     n.links = kap_alert_links(env, ev, arena);
     n.click = kap_or(o->click, n.links.page);
-    fit(&n, is_split ? text.body : text.whole, arena);
+    fit_message(&n, is_split ? text.body : text.whole, arena);
     KAP_AUTO_BODY struct kap_body body;
-    write_members(kap_body_begin(&body), &n);
-    KAP_TRY(kap_body_post(&body, arena, server, ret));
+    write_notification(kap_body_begin(&body), &n);
+    KAP_TRY(kap_body_make_request(&body, arena, server, ret));
     if (c->token.n)
         ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
     ret->username = c->token.n ? NULL : c->username.p;
@@ -182,13 +182,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 }
 
 /* Error 42908: the day's messages are used up. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 429, "code", "42908", KAP_RETRY, 900 },
     { 429, .verdict = KAP_RETRY, .pause_s = 5 },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "topic", NULL, NULL },
     { "title", NULL, "\"test\"" },
     { "message", ".message", "\"test ntfy message\"" },
@@ -196,7 +196,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -208,16 +208,16 @@ const struct kap_handler_type kap_handler_ntfy = {
     .doc = "Publishes the message of each event to a topic of ntfy.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "ntfy",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .rules = rules,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .rules = response_rules,
     .error_member = "error",
 };

@@ -10,15 +10,15 @@
 
 /* --- tokens --- */
 
-static size_t take_body(char *p, size_t size, size_t n, void *ctx)
+static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 {
     kap_buf_addn(ctx, p, size * n);
     return size * n;
 }
 
 /* The endpoint's answer: {"access_token": "..", "expires_in": seconds}. */
-static enum kap_status read_answer(struct kap_str body, long status, struct kap_buf *token, int64_t *life_ns,
-                                   struct kap_error *err)
+static enum kap_status parse_response(struct kap_str body, long status, struct kap_buf *token, int64_t *life_ns,
+                                      struct kap_error *err)
 {
     json_t *tree = json_loadb(body.p, body.n, 0, NULL);
     const char *text = json_string_value(json_object_get(tree, "access_token"));
@@ -33,8 +33,8 @@ static enum kap_status read_answer(struct kap_str body, long status, struct kap_
 }
 
 /* Once; `form` has the client's ID and secret, or they go as HTTP Basic. */
-static enum kap_status ask(const struct kap_oauth_request *s, const char *form, bool basic, struct kap_buf *token,
-                           int64_t *life_ns, long *status, struct kap_error *err)
+static enum kap_status request_token(const struct kap_oauth_request *s, const char *form, bool use_basic_auth,
+                                     struct kap_buf *token, int64_t *life_ns, long *status, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { .max = 65536 };
     CURL *e = curl_easy_init();
@@ -43,21 +43,21 @@ static enum kap_status ask(const struct kap_oauth_request *s, const char *form, 
     kap_http_url(e, s->url);
     kap_http_set_up(e, (struct kap_http_tls){ 0 });
     curl_easy_setopt(e, CURLOPT_POSTFIELDS, form);
-    if (basic) {
+    if (use_basic_auth) {
         curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
         curl_easy_setopt(e, CURLOPT_USERNAME, s->id.p);
         curl_easy_setopt(e, CURLOPT_PASSWORD, s->secret.p);
     }
     curl_easy_setopt(e, CURLOPT_TIMEOUT, TIMEOUT_S);
-    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_response_data);
     curl_easy_setopt(e, CURLOPT_WRITEDATA, &body);
     const CURLcode code = kap_http_perform(e, NULL);
     *status = 0;
     curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
     curl_easy_cleanup(e);
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_problem(code, NULL));
-    return read_answer(kap_buf_str(&body), *status, token, life_ns, err);
+        return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_error_text(code, NULL));
+    return parse_response(kap_buf_str(&body), *status, token, life_ns, err);
 }
 
 /* RFC 6749, 2.3.1: every server knows clients that log in by HTTP Basic; some want them in the form. */
@@ -65,11 +65,11 @@ enum kap_status kap_oauth_fetch_token(const struct kap_oauth_request *r, struct 
                                       struct kap_error *err)
 {
     long status = 0;
-    const enum kap_status st = ask(r, r->form.p, true, token, life_ns, &status, err);
+    const enum kap_status st = request_token(r, r->form.p, true, token, life_ns, &status, err);
     if (st == KAP_OK || status / 100 != 4)
         return st;
     KAP_AUTO_FREE char *form = kap_asprintf("%s&client_id=%s&client_secret=%s", r->form.p, r->id.p, r->secret.p);
-    return ask(r, form, false, token, life_ns, &status, err);
+    return request_token(r, form, false, token, life_ns, &status, err);
 }
 
 /* --- requests --- */

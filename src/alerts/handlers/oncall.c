@@ -5,18 +5,18 @@ struct options {
     struct kap_str schedule; /* the first member: see kap_handler_type.escalates */
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
     ((struct options *)options)->schedule = KAP_STR("");
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_text(&((struct options *)options)->schedule, arena, args, nargs, 0, "onCall", err);
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return ((const struct options *)options)->schedule.n ? KAP_OK
                                                          : kap_fail(err, KAP_EINVAL, "must specify a schedule");
@@ -34,10 +34,10 @@ const struct kap_handler_type kap_handler_oncall = {
     .doc = "Notifies the people of a schedule, one after the other, until somebody has acknowledged the alert.",
     .signature = "(schedule string)",
     .options_size = sizeof(struct options),
-    .literal = true,
-    .init = init,
-    .args = args,
+    .has_literal_options = true,
+    .init = init_options,
+    .args = read_args,
     .props = props,
-    .check = check,
+    .check = check_options,
     .escalates = true,
 };

@@ -32,14 +32,14 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://api.opsgenie.com/v1/json/alert");
     ((struct config *)config)->recovery_url = KAP_STR("https://api.opsgenie.com/v1/json/alert/note");
 }
@@ -55,13 +55,13 @@ static void write_list(struct kap_json *j, const char *key, struct kap_strings l
     kap_json_array_end(j);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
-    const bool recovery = ev->level == KAP_LEVEL_OK;
-    const struct kap_str base = recovery ? c->recovery_url : c->url;
+    const bool is_recovery = ev->level == KAP_LEVEL_OK;
+    const struct kap_str base = is_recovery ? c->recovery_url : c->url;
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
@@ -70,7 +70,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_json_member_str(j, "description", kap_event_data_text(ev, arena));
     kap_json_key(j, "details");
     kap_json_object(j);
-    kap_json_member_str(j, "Level", recovery ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
+    kap_json_member_str(j, "Level", is_recovery ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
     kap_json_member_str(j, "Monitoring Tool", KAP_STR("Kapacitor"));
     if (links.n)
         kap_json_member_str(j, "Kapacitor Alert", links.page);
@@ -78,13 +78,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_json_member_str(j, "entity", ev->id);
     kap_json_member_str(j, "message", ev->message);
     kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
-    kap_json_member_str(j, "note", recovery ? ev->message : KAP_STR(""));
+    kap_json_member_str(j, "note", is_recovery ? ev->message : KAP_STR(""));
     write_list(j, "recipients", o->recipients.n ? o->recipients : c->recipients);
     write_list(j, "teams", o->teams.n ? o->teams : c->teams);
-    return kap_body_post(&body, arena, kap_str(kap_arena_printf(arena, "%.*s/", KAP_STR_ARG(base))), ret);
+    return kap_body_make_request(&body, arena, kap_str(kap_arena_printf(arena, "%.*s/", KAP_STR_ARG(base))), ret);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "teams", "teams-list", NULL },
     { "recipients", "recipients-list", NULL },
     { "message-type", ".level", "\"CRITICAL\"" },
@@ -93,7 +93,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "api-key", "api-key cannot be empty" },
     { 0 },
 };
@@ -105,16 +105,17 @@ const struct kap_handler_type kap_handler_opsgenie = {
     .doc = "Creates alerts in OpsGenie with version 1 of its API, and adds a note on recovery.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "opsgenie",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .gone = "the first API of OpsGenie ended in 2018, and the service closes on 5 April 2027: use jsm for Jira Service "
-            "Management",
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .discontinued_warning =
+        "the first API of OpsGenie ended in 2018, and the service closes on 5 April 2027: use jsm for Jira Service "
+        "Management",
     .error_member = "message",
 };

@@ -37,23 +37,23 @@ const struct kap_prop kap_opsgenie_config_props[] = {
 
 void kap_opsgenie_init(void *options)
 {
-    kap_props_empty(options, kap_opsgenie_props);
+    kap_props_init_strings(options, kap_opsgenie_props);
 }
 
 void kap_opsgenie_config_init(void *config, struct kap_str url, struct kap_str recovery_action)
 {
-    kap_props_empty(config, kap_opsgenie_config_props);
+    kap_props_init_strings(config, kap_opsgenie_config_props);
     ((struct kap_opsgenie_config *)config)->url = url;
     ((struct kap_opsgenie_config *)config)->recovery_action = recovery_action;
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
     kap_opsgenie_config_init(config, KAP_STR("https://api.opsgenie.com/v2/alerts"), KAP_STR("notes"));
 }
 
 /* RFC 4648 section 5, with padding. */
-static struct kap_str url_base64(struct kap_str s, struct kap_arena *arena)
+static struct kap_str encode_base64url(struct kap_str s, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_base64url(&text, s);
@@ -61,7 +61,7 @@ static struct kap_str url_base64(struct kap_str s, struct kap_arena *arena)
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
-static bool known_action(struct kap_str action)
+static bool is_known_action(struct kap_str action)
 {
     return kap_str_is(action, "close") || kap_str_is(action, "notes");
 }
@@ -70,15 +70,15 @@ static enum kap_status build_recovery(const struct kap_opsgenie_options *o, cons
                                       const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
                                       struct kap_http_out *ret)
 {
-    struct kap_str action = known_action(o->recovery_action) ? o->recovery_action : c->recovery_action;
-    if (!known_action(action))
+    struct kap_str action = is_known_action(o->recovery_action) ? o->recovery_action : c->recovery_action;
+    if (!is_known_action(action))
         action = KAP_STR("notes");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
     const struct kap_str url = kap_url_join(arena, c->url, alias);
     const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action.p);
-    return kap_body_post(&body, arena, kap_str(full), ret);
+    return kap_body_make_request(&body, arena, kap_str(full), ret);
 }
 
 static void write_details(struct kap_json *j, const struct kap_event *ev, struct kap_str link)
@@ -112,11 +112,11 @@ static bool is_uuid(struct kap_str s)
     return good;
 }
 
-static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *named)
+static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *name_key)
 {
     kap_json_object(j);
     kap_json_member_str(j, "type", kap_str(type));
-    kap_json_member_str(j, is_uuid(who) ? "id" : named, who);
+    kap_json_member_str(j, is_uuid(who) ? "id" : name_key, who);
     kap_json_object_end(j);
 }
 
@@ -140,8 +140,9 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
     const struct kap_opsgenie_config *c = env->config;
     const struct kap_links links = kap_alert_links(env, ev, arena);
     static const char *const priorities[] = { "", "P5", "P3", "P1" };
-    const bool has_text = ev->group_data && !ev->whole_details;
-    const struct kap_str details = o->details || c->details || has_text ? kap_event_details(ev, arena) : KAP_STR("");
+    const bool has_text = ev->group_data && !ev->has_default_details;
+    const struct kap_str details = o->details || c->details || has_text ? kap_event_get_details(ev, arena)
+                                                                        : KAP_STR("");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "alias", alias);
@@ -153,7 +154,7 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
     kap_json_member_str(j, "note", KAP_STR(""));
     kap_json_member_str(j, "priority", kap_str(priorities[ev->level]));
     write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);
-    return kap_body_post(&body, arena, c->url, ret);
+    return kap_body_make_request(&body, arena, c->url, ret);
 }
 
 enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -161,14 +162,14 @@ enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler
 {
     const struct kap_opsgenie_options *o = options;
     const struct kap_opsgenie_config *c = env->config;
-    const struct kap_str alias = kap_cut_key(url_base64(ev->id, arena), KEY_CHARS, arena);
+    const struct kap_str alias = kap_cut_key(encode_base64url(ev->id, arena), KEY_CHARS, arena);
     KAP_TRY(ev->level == KAP_LEVEL_OK ? build_recovery(o, c, ev, alias, arena, ret)
                                       : build_alert(o, env, ev, alias, arena, ret));
     ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: GenieKey %s", c->api_key.p));
     return KAP_OK;
 }
 
-const struct kap_handler_test kap_opsgenie_tests[] = {
+const struct kap_handler_test kap_opsgenie_test_params[] = {
     { "teams", "teams-list", NULL },
     { "recipients", "recipients-list", NULL },
     { "recovery_action", NULL, NULL },
@@ -178,37 +179,37 @@ const struct kap_handler_test kap_opsgenie_tests[] = {
     { 0 },
 };
 
-const struct kap_handler_need kap_opsgenie_needs[] = {
+const struct kap_handler_need kap_opsgenie_required_keys[] = {
     { "api-key", "api-key cannot be empty" },
     { 0 },
 };
 
-#define CLOSING "Opsgenie closes on 5 April 2027: use the handler jsm, for Jira Service Management"
+#define SHUTDOWN_WARNING "Opsgenie closes on 5 April 2027: use the handler jsm, for Jira Service Management"
 
 /* Other services offer the same API. */
 static const char *precheck(const void *options, const void *config)
 {
     const struct kap_opsgenie_config *c = config;
-    return c && c->url.n && strcasestr(c->url.p, ".opsgenie.com") ? CLOSING : NULL;
+    return c && c->url.n && strcasestr(c->url.p, ".opsgenie.com") ? SHUTDOWN_WARNING : NULL;
 }
 
 const struct kap_handler_type kap_handler_opsgenie2 = {
     .kind = "opsgenie2",
     .deliver = KAP_DELIVER_INCIDENT,
     .method = "opsGenie2",
-    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery. " CLOSING ".",
+    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery. " SHUTDOWN_WARNING ".",
     .signature = "()",
     .options_size = sizeof(struct kap_opsgenie_options),
     .init = kap_opsgenie_init,
     .props = kap_opsgenie_props,
     .section = "opsgenie2",
     .config_size = sizeof(struct kap_opsgenie_config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = kap_opsgenie_config_props,
-    .config_needs = kap_opsgenie_needs,
+    .config_needs = kap_opsgenie_required_keys,
     .precheck = precheck,
-    .tests = kap_opsgenie_tests,
+    .tests = kap_opsgenie_test_params,
     .build = kap_opsgenie_build,
-    .wants_text = true,
+    .requires_message = true,
     .error_member = "message",
 };

@@ -18,8 +18,8 @@ struct kap_opsgenie_config {
 };
 
 extern const struct kap_prop kap_opsgenie_props[], kap_opsgenie_config_props[];
-extern const struct kap_handler_test kap_opsgenie_tests[];
-extern const struct kap_handler_need kap_opsgenie_needs[];
+extern const struct kap_handler_test kap_opsgenie_test_params[];
+extern const struct kap_handler_need kap_opsgenie_required_keys[];
 void kap_opsgenie_init(void *options);
 void kap_opsgenie_config_init(void *config, struct kap_str url, struct kap_str recovery_action);
 enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,

@@ -28,45 +28,45 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://events.pagerduty.com/generic/2010-04-15/create_event.json");
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     if (ev->level == KAP_LEVEL_INFO) /* which is no failure of the delivery */
         return kap_fail(err, KAP_ENOTFOUND, "AlertLevel 'info' is currently ignored by the PagerDuty service");
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    const char *while_open = ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledge" : "trigger";
+    const char *open_event_type = ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledge" : "trigger";
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "client", KAP_STR("kapacitor"));
     kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
     kap_json_member_str(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
-    kap_json_member_str(j, "details", kap_event_details(ev, arena));
-    kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : while_open));
+    kap_json_member_str(j, "details", kap_event_get_details(ev, arena));
+    kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : open_event_type));
     kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));
     kap_json_member_str(j, "service_key", kap_or(o->service_key, c->service_key));
-    return kap_body_post(&body, arena, c->url, ret);
+    return kap_body_make_request(&body, arena, c->url, ret);
 }
 
 /* This API says 403 where others say 429. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 403, .verdict = KAP_RETRY, .pause_s = 10 },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "incident-key", ".id", "\"testIncidentKey\"" },
     { "description", ".message", "\"test pagerduty message\"" },
     { "details", ".details", "\"\"" },
@@ -82,16 +82,16 @@ const struct kap_handler_type kap_handler_pagerduty = {
     .doc = "Triggers, acknowledges and resolves incidents of PagerDuty by the Events API, version 1.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "pagerduty",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
-    .body_bytes = 512000,
-    .rules = rules,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
+    .max_body_bytes = 512000,
+    .rules = response_rules,
     .error_member = "message,errors",
 };

@@ -28,7 +28,7 @@ struct config {
 
 static void add_link(struct options *o, struct kap_arena *arena, struct link link)
 {
-    o->links = KAP_ARENA_ROOM(arena, o->links, o->nlinks);
+    o->links = KAP_ARENA_GROW(arena, o->links, o->nlinks);
     o->links[o->nlinks++] = link;
 }
 
@@ -43,12 +43,12 @@ static enum kap_status set_link(void *options, struct kap_arena *arena, const st
     return KAP_OK;
 }
 
-static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
-                              struct kap_error *err)
+static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                                   struct kap_error *err)
 {
     static const char *const names[] = { "href", "text", NULL };
     if (strcasecmp(key, "details") == 0)
-        return json_is_object(value) ? kap_pairs_option(&((struct options *)options)->details, arena, value)
+        return json_is_object(value) ? kap_pairs_add_object(&((struct options *)options)->details, arena, value)
                                      : kap_fail(err, KAP_EINVAL, "details must be a map of names and texts");
     if (strcasecmp(key, "links") != 0)
         return KAP_ENOTFOUND;
@@ -88,18 +88,18 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://events.pagerduty.com/v2/enqueue");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     for (size_t i = 0; i < o->nlinks; i++) {
@@ -118,12 +118,12 @@ static void write_link(struct kap_json *j, struct kap_str href, struct kap_str t
 }
 
 /* The first of `own` is the client's URL. */
-static enum kap_status write_links(struct kap_json *j, const struct options *o, const struct kap_links *own,
+static enum kap_status write_links(struct kap_json *j, const struct options *o, const struct kap_links *alert_links,
                                    const struct kap_event *ev, const struct kap_handler_env *env,
                                    struct kap_arena *arena, struct kap_error *err)
 {
     kap_json_key(j, "links");
-    if (o->nlinks == 0 && own->n < 2) {
+    if (o->nlinks == 0 && alert_links->n < 2) {
         kap_json_null(j);
         return KAP_OK;
     }
@@ -131,12 +131,13 @@ static enum kap_status write_links(struct kap_json *j, const struct options *o, 
     for (size_t i = 0; i < o->nlinks; i++) {
         struct kap_str href, text;
         KAP_TRY(kap_event_render("href", o->links[i].href, ev, env, arena, &href, err));
-        href = kap_event_url(ev, href, o->links[i].href, arena);
+        href = kap_event_escape_url(ev, href, o->links[i].href, arena);
         KAP_TRY(kap_event_render("text", o->links[i].text, ev, env, arena, &text, err));
         write_link(j, href, kap_or(text, href));
     }
-    for (size_t i = 1; i < own->n; i++)
-        write_link(j, own->all[i].url, kap_str(kap_arena_printf(arena, "Kapacitor %s", own->all[i].text.p)));
+    for (size_t i = 1; i < alert_links->n; i++)
+        write_link(j, alert_links->all[i].url,
+                   kap_str(kap_arena_printf(arena, "Kapacitor %s", alert_links->all[i].text.p)));
     kap_json_array_end(j);
     return KAP_OK;
 }
@@ -163,14 +164,14 @@ static const char *choose_severity(struct kap_str wanted, enum kap_level level)
     return severities[level];
 }
 
-static void write_details(struct kap_json *j, const struct kap_pairs *own, const struct kap_event *ev,
+static void write_details(struct kap_json *j, const struct kap_pairs *details, const struct kap_event *ev,
                           const struct kap_handler_env *env, struct kap_str data, struct kap_arena *arena)
 {
     bool has_result = false, has_text = false;
     kap_json_key(j, "custom_details");
     kap_json_object(j);
-    for (size_t i = 0; i < own->n; i++) {
-        struct kap_pair pair = own->v[i];
+    for (size_t i = 0; i < details->n; i++) {
+        struct kap_pair pair = details->v[i];
         has_result |= kap_str_is(pair.key, "result");
         has_text |= kap_str_is(pair.key, "text");
         if (pair.value.type == KAP_STRING && !pair.is_json)
@@ -208,9 +209,9 @@ static void write_payload(struct kap_json *j, const struct options *o, const str
     kap_json_object_end(j);
 }
 
-static enum kap_status build_with(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                                  struct kap_str data, struct kap_arena *arena, struct kap_http_out *ret,
-                                  struct kap_error *err)
+static enum kap_status build_with_data(const void *options, const struct kap_handler_env *env,
+                                       const struct kap_event *ev, struct kap_str data, struct kap_arena *arena,
+                                       struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct kap_str key = kap_cut_key(ev->id, KEY_CHARS, arena);
@@ -233,22 +234,22 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
         kap_json_member_str(j, "client", KAP_STR("kapacitor"));
         kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
     }
-    KAP_TRY(kap_body_post(&body, arena, c->url, ret));
+    KAP_TRY(kap_body_make_request(&body, arena, c->url, ret));
     ret->headers = kap_json_headers(arena, "Accept: application/vnd.pagerduty+json;version=2");
     return KAP_OK;
 }
 
 /* The data of a long window may be more than the service takes: the page goes out without them. */
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
-    KAP_TRY(build_with(options, env, ev, kap_event_data_text(ev, arena), arena, ret, err));
+    KAP_TRY(build_with_data(options, env, ev, kap_event_data_text(ev, arena), arena, ret, err));
     if (ret->body.n <= EVENT_BYTES)
         return KAP_OK;
-    return build_with(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err);
+    return build_with_data(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"testAlertID\"" },
     { "description", ".message", "\"test pagerduty2 message\"" },
     { "level", ".level", "\"CRITICAL\"" },
@@ -269,17 +270,17 @@ const struct kap_handler_type kap_handler_pagerduty2 = {
     .doc = "Triggers, acknowledges and resolves incidents of PagerDuty by the Events API, version 2.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .option = option,
-    .check = check,
-    .inline_failed = "failed to create PagerDuty2 handler",
+    .option = read_option,
+    .check = check_options,
+    .inline_error_prefix = "failed to create PagerDuty2 handler",
     .section = "pagerduty2",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
     .error_member = "message,errors",
 };

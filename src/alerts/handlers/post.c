@@ -9,28 +9,28 @@ struct options {
     struct kap_str url, endpoint, format;
     struct kap_pairs headers;
     bool capture_response, skip_verify;
-    bool in_script;
+    bool is_in_script;
     int64_t timeout_ns, max_alerts;
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
     *(struct options *)options = (struct options){ .url = KAP_STR(""), .endpoint = KAP_STR(""), .format = KAP_STR("") };
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     struct options *o = options;
     struct kap_strings urls;
     KAP_TRY(kap_arg_texts(&urls, arena, args, nargs, 0, "post", err));
-    o->in_script = true;
+    o->is_in_script = true;
     if (urls.n)
         o->url = urls.v[0];
     return KAP_OK;
 }
 
-static const struct kap_httppost_endpoint *endpoint_of(const struct options *o, const struct kap_handler_env *env)
+static const struct kap_httppost_endpoint *find_endpoint(const struct options *o, const struct kap_handler_env *env)
 {
     const struct kap_httppost_endpoint *v = env->config;
     for (size_t i = 0; o->endpoint.n && i < env->nconfigs; i++)
@@ -39,19 +39,19 @@ static const struct kap_httppost_endpoint *endpoint_of(const struct options *o, 
     return NULL;
 }
 
-static bool sends_webhook(const struct options *o)
+static bool uses_alertmanager_format(const struct options *o)
 {
     return kap_str_is_nocase(o->format, "alertmanager");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
-    if (o->format.n && !sends_webhook(o) && !kap_str_is_nocase(o->format, "kapacitor"))
+    if (o->format.n && !uses_alertmanager_format(o) && !kap_str_is_nocase(o->format, "kapacitor"))
         return kap_fail(err, KAP_EINVAL, "format must be \"kapacitor\" or \"alertmanager\"");
-    if (o->max_alerts < 0 || (o->max_alerts && !sends_webhook(o)))
+    if (o->max_alerts < 0 || (o->max_alerts && !uses_alertmanager_format(o)))
         return kap_fail(err, KAP_EINVAL, "max-alerts needs the format \"alertmanager\", and must not be negative");
-    if (endpoint_of(o, env))
+    if (find_endpoint(o, env))
         return KAP_OK;
     if (o->url.n == 0)
         return kap_fail(err, KAP_EINVAL,
@@ -70,14 +70,14 @@ static enum kap_status check_script(const void *options, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status check_inline(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_handler(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
-    if (o->in_script && o->url.n == 0 && o->endpoint.n == 0)
+    if (o->is_in_script && o->url.n == 0 && o->endpoint.n == 0)
         return kap_fail(err, KAP_EINVAL, "Either URL or endpoint must be non-empty");
-    if (check(options, env, err) == KAP_OK)
+    if (check_options(options, env, err) == KAP_OK)
         return KAP_OK;
-    return o->in_script ? kap_wrap(err, "failed to create HTTPPostService.Handler") : KAP_EINVAL;
+    return o->is_in_script ? kap_wrap(err, "failed to create HTTPPostService.Handler") : KAP_EINVAL;
 }
 
 static enum kap_status read_file(struct kap_str path, struct kap_arena *arena, struct kap_str *ret,
@@ -90,9 +90,9 @@ static enum kap_status read_file(struct kap_str path, struct kap_arena *arena, s
 }
 
 /* The body by the endpoint's template; *ret stays empty when it has none. */
-static enum kap_status shaped_body(const struct kap_httppost_endpoint *e, const struct kap_event *ev,
-                                   const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
-                                   struct kap_error *err)
+static enum kap_status render_endpoint_body(const struct kap_httppost_endpoint *e, const struct kap_event *ev,
+                                            const struct kap_handler_env *env, struct kap_arena *arena,
+                                            struct kap_str *ret, struct kap_error *err)
 {
     struct kap_str text = e->alert_template;
     if (text.n == 0 && e->alert_template_file.n)
@@ -105,15 +105,15 @@ static struct kap_str make_webhook_body(const struct options *o, const struct ka
                                         const struct kap_handler_env *env, struct kap_arena *arena)
 {
     enum { FEW_ALERTS = 100 };
-    const bool is_second = ev->nrows == 0 && (o->max_alerts == 0 || o->max_alerts > FEW_ALERTS);
+    const bool is_fallback = ev->nrows == 0 && (o->max_alerts == 0 || o->max_alerts > FEW_ALERTS);
     return kap_group_data_write_webhook(ev->group_data ? ev->group_data : kap_group_data_new(&ev, 1, env, arena),
-                                        is_second ? FEW_ALERTS : (size_t)o->max_alerts, arena);
+                                        is_fallback ? FEW_ALERTS : (size_t)o->max_alerts, arena);
 }
 
 /* As the reference sends them: the endpoint's first, the handler's over them, the content type of JSON over all. */
-static const char **headers_of(const struct options *o, const struct kap_httppost_endpoint *e,
-                               const struct kap_event *ev, const struct kap_handler_env *env, bool json,
-                               struct kap_arena *arena)
+static const char **make_headers(const struct options *o, const struct kap_httppost_endpoint *e,
+                                 const struct kap_event *ev, const struct kap_handler_env *env, bool is_json,
+                                 struct kap_arena *arena)
 {
     struct kap_headers all = { 0 };
     kap_headers_set(&all, arena, KAP_STR("X-Kapacitor-Member"), env->hostname); /* who delivers */
@@ -124,35 +124,35 @@ static const char **headers_of(const struct options *o, const struct kap_httppos
         (void)kap_event_render("header", value, ev, env, arena, &value, NULL);
         kap_headers_set(&all, arena, o->headers.v[i].key, value);
     }
-    if (json)
+    if (is_json)
         kap_headers_set(&all, arena, KAP_STR("Content-Type"), KAP_STR("application/json"));
     return kap_headers_lines(&all, arena);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
-    const struct kap_httppost_endpoint *e = endpoint_of(o, env);
+    const struct kap_httppost_endpoint *e = find_endpoint(o, env);
     if (!e && o->url.n == 0)
         return kap_fail(err, KAP_EINVAL, "endpoint \"%.*s\" does not exist", KAP_STR_ARG(o->endpoint));
     const struct kap_str pattern = e ? e->url : o->url;
     KAP_TRY(kap_event_render("url", pattern, ev, env, arena, &ret->url, err));
-    ret->url = kap_event_url(ev, ret->url, pattern, arena);
-    bool json = true;
+    ret->url = kap_event_escape_url(ev, ret->url, pattern, arena);
+    bool is_json = true;
     if (e) {
         ret->body = KAP_STR("");
-        json = sends_webhook(o) || (e->alert_template.n == 0 && e->alert_template_file.n == 0);
-        if (!json)
-            KAP_TRY(shaped_body(e, ev, env, arena, &ret->body, err));
+        is_json = uses_alertmanager_format(o) || (e->alert_template.n == 0 && e->alert_template_file.n == 0);
+        if (!is_json)
+            KAP_TRY(render_endpoint_body(e, ev, env, arena, &ret->body, err));
         if (e->username.n) {
             ret->username = kap_cstr(arena, e->username);
             ret->password = kap_cstr(arena, e->password);
         }
     }
-    if (json)
-        ret->body = sends_webhook(o) ? make_webhook_body(o, ev, env, arena) : kap_event_body(ev, arena);
-    ret->headers = headers_of(o, e, ev, env, json, arena);
+    if (is_json)
+        ret->body = uses_alertmanager_format(o) ? make_webhook_body(o, ev, env, arena) : kap_event_body(ev, arena);
+    ret->headers = make_headers(o, e, ev, env, is_json, arena);
     ret->timeout_ns = o->timeout_ns;
     ret->skip_verify = o->skip_verify;
     return KAP_OK;
@@ -180,7 +180,7 @@ static const struct kap_prop props[] = {
     { .kind = KAP_PROP_END },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "endpoint", NULL, "\"example\"" },
     { "url", NULL, "\"http://localhost:3000/\"" },
     { "headers", NULL, "{\"Auth\":\"secret\"}" },
@@ -188,7 +188,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "endpoint", "must specify endpoint name" },
     { "url", "must specify url" },
     { 0 },
@@ -201,19 +201,19 @@ const struct kap_handler_type kap_handler_post = {
     .doc = "Posts each event to a URL, as JSON or by the template of an endpoint.",
     .signature = "(urls ...string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
     .options_shown = "httppost.HandlerConfig",
-    .check = check_inline,
+    .check = check_handler,
     .check_script = check_script,
     .section = "httppost",
     .config_size = sizeof(struct kap_httppost_endpoint),
     .config_init = kap_httppost_init,
     .config_props = kap_httppost_props,
-    .config_needs = needs,
+    .config_needs = required_keys,
     .config_check = kap_httppost_check,
-    .tests = tests,
+    .tests = test_params,
     .config_many = true,
-    .build = build,
+    .build = build_request,
 };

@@ -6,18 +6,18 @@ struct options {
     struct kap_strings topics;
 };
 
-static int64_t collect(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
-                       int64_t now_ns)
+static int64_t publish_event(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
+                             int64_t now_ns)
 {
     const struct options *o = options;
-    if (ev->published == KAP_PUBLISHED_MAX) {
+    if (ev->publish_count == KAP_PUBLISHED_MAX) {
         kap_log_often(KAP_LOG_ERROR, "alert", "an event is published in a circle of topics: it ends here",
                       kap_kv_n("topic", ev->topic), kap_kv_n("id", ev->id));
         return 0;
     }
     for (size_t i = 0; i < o->topics.n; i++) {
         struct kap_event *copy = kap_event_derive(ev, o->topics.v[i]);
-        copy->published++;
+        copy->publish_count++;
         env->publish(env->ctx, copy->topic, copy);
         kap_event_unref(copy);
     }
@@ -33,10 +33,10 @@ const struct kap_handler_type kap_handler_publish = {
     .kind = "publish",
     .doc = "Publishes the events of a topic on other topics. An event is passed on 15 times at most, which ends loops.",
     .options_size = sizeof(struct options),
-    .literal = true,
+    .has_literal_options = true,
     .props = props,
     .options_shown = "alert.PublishHandlerConfig",
     .internal = true,
     .passes_states = true,
-    .collect = collect,
+    .collect = publish_event,
 };

@@ -41,27 +41,27 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
     ((struct options *)options)->retry_ns = KAP_MINUTE;
     ((struct options *)options)->expire_ns = KAP_HOUR;
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://api.pushover.net/1/messages.json");
 }
 
 /* Of -2 (no notification) to 2 (until it is confirmed). */
-static const char *priority_of(enum kap_level l)
+static const char *get_priority(enum kap_level l)
 {
     static const char *const priorities[] = { "-2", "-1", "0", "1" };
     return priorities[l];
 }
 
-static void add(struct kap_buf *b, const char *key, struct kap_str value)
+static void add_form_field(struct kap_buf *b, const char *key, struct kap_str value)
 {
     if (value.n == 0)
         return;
@@ -78,29 +78,29 @@ static void add_emergency(struct kap_buf *b, const struct options *o)
     kap_buf_addf(b, "&priority=2&retry=%lld&expire=%lld", (long long)retry, (long long)expire);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    const struct kap_str url = kap_or(o->url, links.anything);
+    const struct kap_str url = kap_or(o->url, links.single_url);
     const struct kap_str url_title = kap_or(o->url_title, o->url.n || !links.n ? KAP_STR("") : KAP_STR("Open"));
     const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, TEXT_CHARS, arena).whole;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    add(&b, "device", o->device);
-    add(&b, "message", kap_cut(message, TEXT_CHARS, arena));
+    add_form_field(&b, "device", o->device);
+    add_form_field(&b, "message", kap_cut(message, TEXT_CHARS, arena));
     if (o->emergency && ev->level == KAP_LEVEL_CRITICAL)
         add_emergency(&b, o);
     else
-        add(&b, "priority", kap_str(priority_of(ev->level)));
-    add(&b, "sound", o->sound);
-    add(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
-    add(&b, "token", c->token);
+        add_form_field(&b, "priority", kap_str(get_priority(ev->level)));
+    add_form_field(&b, "sound", o->sound);
+    add_form_field(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
+    add_form_field(&b, "token", c->token);
     if (url.n <= URL_CHARS) /* half of one leads nowhere */
-        add(&b, "url", url);
-    add(&b, "url_title", kap_cut(url_title, URL_TITLE_CHARS, arena));
-    add(&b, "user", kap_or(o->user_key, c->user_key));
+        add_form_field(&b, "url", url);
+    add_form_field(&b, "url_title", kap_cut(url_title, URL_TITLE_CHARS, arena));
+    add_form_field(&b, "user", kap_or(o->user_key, c->user_key));
     ret->url = c->url;
     ret->body = kap_arena_str(arena, kap_buf_str(&b));
     const char **headers = KAP_ARENA_ARRAY(arena, const char *, 2);
@@ -109,14 +109,14 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     return KAP_OK;
 }
 
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, "status", "0", KAP_GIVE_UP },
     { 429, .verdict = KAP_GIVE_UP }, /* the month's messages are used up: later, all the old ones would come at once */
     { 5, .verdict = KAP_RETRY, .pause_s = 5 },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "user-key", NULL, NULL },
     { "message", ".message", "\"test pushover message\"" },
     { "device", NULL, NULL },
@@ -128,7 +128,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "token", "must specify token" },
     { "user-key", "must specify user key" },
     { "url", "must specify url" },
@@ -142,17 +142,17 @@ const struct kap_handler_type kap_handler_pushover = {
     .doc = "Sends the message of each event through Pushover.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "pushover",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
-    .rules = rules,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
+    .rules = response_rules,
     .error_member = "errors",
-    .at_once = 2,
+    .max_concurrency = 2,
 };

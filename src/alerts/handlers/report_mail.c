@@ -5,9 +5,9 @@
 #include "base/html.h"
 #include "base/mem.h"
 
-#define WRAPS "overflow-wrap:anywhere;word-break:break-word"
-#define CELL "padding:6px 8px 6px 0;border-top:1px solid #e1e4e8;vertical-align:top;"
-#define GREY "color:#565d68"
+#define CSS_WRAP "overflow-wrap:anywhere;word-break:break-word"
+#define CSS_CELL "padding:6px 8px 6px 0;border-top:1px solid #e1e4e8;vertical-align:top;"
+#define CSS_GREY "color:#565d68"
 
 /* --- text --- */
 
@@ -61,8 +61,8 @@ static void add_table(struct kap_buf *out, struct kap_report_rows rows)
     kap_buf_adds(out, "<table style=\"width:100%;table-layout:fixed;border-collapse:collapse;margin:0 0 12px\">\n");
     for (size_t i = 0; i < rows.n; i++) {
         kap_buf_adds(out, "<tr>");
-        add_element(out, "th", CELL "width:27%;text-align:left;font-weight:400;" GREY, rows.v[i].name);
-        add_element(out, "td", CELL WRAPS, rows.v[i].text);
+        add_element(out, "th", CSS_CELL "width:27%;text-align:left;font-weight:400;" CSS_GREY, rows.v[i].name);
+        add_element(out, "td", CSS_CELL CSS_WRAP, rows.v[i].text);
         kap_buf_adds(out, "</tr>\n");
     }
     kap_buf_adds(out, "</table>\n");
@@ -84,15 +84,16 @@ static void add_button(struct kap_buf *out, const struct kap_link *link, bool is
 static void add_buttons(struct kap_buf *out, const struct kap_report *r, const struct kap_links *links)
 {
     kap_buf_adds(out, "<div>\n");
-    for (size_t i = 1; i <= links->nanswers; i++)
+    for (size_t i = 1; i <= links->nactions; i++)
         add_button(out, &links->all[i], i == 1);
     if (links->n)
         add_button(out, &links->all[0], false);
     for (size_t i = 0; i < r->nlinks; i++)
         add_button(out, &r->links[i], false);
     kap_buf_adds(out, "</div>\n");
-    for (size_t i = 1 + links->nanswers; i < links->n; i++) {
-        kap_buf_adds(out, i == 1 + links->nanswers ? "<p style=\"margin:4px 0;font-size:14px;" GREY "\">Also " : ", ");
+    for (size_t i = 1 + links->nactions; i < links->n; i++) {
+        kap_buf_adds(out,
+                     i == 1 + links->nactions ? "<p style=\"margin:4px 0;font-size:14px;" CSS_GREY "\">Also " : ", ");
         kap_link_write(out, &links->all[i], KAP_LINKS_HTML);
         kap_buf_adds(out, i + 1 == links->n ? "</p>\n" : "");
     }
@@ -106,7 +107,7 @@ struct kap_str kap_report_write_html(const struct kap_report *r, const struct ka
                  "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">"
                  "<meta name=\"viewport\" content=\"width=device-width,initial-scale=1\"></head>\n"
                  "<body style=\"margin:0\"><div style=\"max-width:600px;background:#ffffff;color:#16181d;"
-                 "font:15px/1.45 -apple-system,'Segoe UI',Roboto,Arial,sans-serif;" WRAPS "\">\n"
+                 "font:15px/1.45 -apple-system,'Segoe UI',Roboto,Arial,sans-serif;" CSS_WRAP "\">\n"
                  "<div style=\"padding:10px 16px;background:%s;color:#ffffff;font-weight:700\">%s</div>\n"
                  "<div style=\"padding:16px\">\n",
                  colors[r->level], r->state);

@@ -7,7 +7,7 @@
 
 #include <ctype.h>
 
-#define NO_WIDTH "\xe2\x80\x8b"
+#define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
 
 static const struct {
     const char *line_break;
@@ -32,10 +32,10 @@ static void add_markdown_character(struct kap_buf *out, char c, char next)
         kap_buf_addc(out, '\\');
     kap_buf_addc(out, c);
     if (c == '@' || (c == ']' && (next == '(' || next == ':')) || (c == '|' && next == '|'))
-        kap_buf_adds(out, NO_WIDTH);
+        kap_buf_adds(out, ZERO_WIDTH_SPACE);
 }
 
-static void add_text(struct kap_buf *out, struct kap_str text, enum kap_text_style style)
+static void add_escaped(struct kap_buf *out, struct kap_str text, enum kap_text_style style)
 {
     const bool has_entities = style == KAP_STYLE_SLACK || style == KAP_STYLE_HTML;
     for (size_t i = 0; i < text.n; i++) {
@@ -51,7 +51,7 @@ static void add_text(struct kap_buf *out, struct kap_str text, enum kap_text_sty
         else if (c == '<' && next != ' ' && next != '=') /* These services take <url|text> too, and have no escape. */
             kap_buf_adds(out, "\xe2\x80\xb9");
         else if (style == KAP_STYLE_GOOGLE)
-            kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? NO_WIDTH : "", c);
+            kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? ZERO_WIDTH_SPACE : "", c);
         else
             add_markdown_character(out, c, next);
     }
@@ -63,18 +63,18 @@ static void begin_line(struct kap_buf *out, enum kap_text_style style)
         kap_buf_adds(out, styles[style].line_break);
 }
 
-static void add_row(struct kap_buf *out, const struct kap_report_row *row, const char *between,
+static void add_row(struct kap_buf *out, const struct kap_report_row *row, const char *separator,
                     enum kap_text_style style)
 {
-    add_text(out, row->name, style);
-    kap_buf_adds(out, between);
-    add_text(out, row->text, style);
+    add_escaped(out, row->name, style);
+    kap_buf_adds(out, separator);
+    add_escaped(out, row->text, style);
 }
 
 /* The tags are last, as a service with short messages cuts the end. The URL of a source is too long to be shown as text. */
 static void write_body(struct kap_buf *out, const struct kap_report *r, enum kap_text_style style)
 {
-    add_text(out, r->description, style);
+    add_escaped(out, r->description, style);
     for (size_t i = 0; i < r->facts.n; i++) {
         begin_line(out, style);
         add_row(out, &r->facts.v[i], ": ", style);
@@ -98,18 +98,18 @@ static void write_body(struct kap_buf *out, const struct kap_report *r, enum kap
 }
 
 struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const struct kap_event *ev,
-                                        enum kap_text_style style, const struct kap_markup_escape *marks, size_t most,
-                                        struct kap_arena *arena)
+                                        enum kap_text_style style, const struct kap_markup_escape *escapes,
+                                        size_t max_chars, struct kap_arena *arena)
 {
     struct kap_report r = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
     struct kap_chat_text ret = { .is_report = r.replaces != 0 };
     if (!ret.is_report) {
-        ret.whole = marks ? kap_event_text(ev, ev->message, marks, arena) : ev->message;
+        ret.whole = escapes ? kap_event_escape_text(ev, ev->message, escapes, arena) : ev->message;
         return ret;
     }
     KAP_AUTO_BUF struct kap_buf title = { 0 }, body = { 0 };
-    r.description = kap_cut(r.description, most / 2, arena);
-    add_text(&title, r.title, style);
+    r.description = kap_cut(r.description, max_chars / 2, arena);
+    add_escaped(&title, r.title, style);
     write_body(&body, &r, style);
     ret.title = kap_arena_str(arena, kap_buf_str(&title));
     ret.body = kap_arena_str(arena, kap_buf_str(&body));

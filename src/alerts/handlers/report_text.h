@@ -23,7 +23,7 @@ struct kap_chat_text {
 
 /* `marks`: what is escaped in the data of a user's message; NULL: nothing. A description gets half of `most` characters. */
 struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const struct kap_event *ev,
-                                        enum kap_text_style style, const struct kap_markup_escape *marks, size_t most,
-                                        struct kap_arena *arena);
+                                        enum kap_text_style style, const struct kap_markup_escape *escapes,
+                                        size_t max_chars, struct kap_arena *arena);
 
 #endif

@@ -3,20 +3,20 @@
 
 /* Members as the clients of https://github.com/symfony/rocket-chat-notifier send them; the maximum length is the
  * server's default. */
-static const struct kap_chat chat = { "rocketChat", "alias", "emoji", "avatar", .text_chars = 5000 };
+static const struct kap_chat chat = { "rocketChat", "alias", "emoji", "avatar", .max_text_chars = 5000 };
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     return kap_chat_build(&chat, options, env, ev, arena, ret, err);
 }
 
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, "success", "false", KAP_GIVE_UP },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "channel", NULL, NULL },
     { "message", ".message", "\"test Rocket.Chat message\"" },
     { "username", NULL, NULL },
@@ -36,9 +36,9 @@ const struct kap_handler_type kap_handler_rocketchat = {
     .config_size = sizeof(struct kap_chat_config),
     .config_init = kap_chat_config_init,
     .config_props = kap_chat_config_props,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
-    .rules = rules,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
+    .rules = response_rules,
     .error_member = "error",
 };

@@ -4,7 +4,8 @@
 #include "alerts/handlers/net.h"
 #include "alerts/handlers/util.h"
 
-#define ANSWER_NS (250 * KAP_MS) /* a Sensu client answers "ok" or "invalid" at once; a replacement may not answer */
+#define RESPONSE_WAIT_NS \
+    (250 * KAP_MS) /* a Sensu client answers "ok" or "invalid" at once; a replacement may not answer */
 
 struct options {
     struct kap_str source;
@@ -33,32 +34,32 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
-                              struct kap_error *err)
+static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                                   struct kap_error *err)
 {
     if (strcasecmp(key, "metadata") != 0 || !json_is_object(value))
         return KAP_ENOTFOUND;
-    return kap_pairs_option(&((struct options *)options)->metadata, arena, value);
+    return kap_pairs_add_object(&((struct options *)options)->metadata, arena, value);
 }
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->source = KAP_STR("Kapacitor");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
 /* Names of checks and sources have letters, digits, and "_.-" only; the usual event ID, "cpu:host=a", has others. */
-static struct kap_str name_of(struct kap_str s, struct kap_arena *arena)
+static struct kap_str sanitize_name(struct kap_str s, struct kap_arena *arena)
 {
     char *name = kap_arena_strdup(arena, kap_arena_str(arena, s).p);
     for (char *p = name; *p; p++)
@@ -67,11 +68,11 @@ static struct kap_str name_of(struct kap_str s, struct kap_arena *arena)
     return kap_str(name);
 }
 
-static bool taken(const char *key)
+static bool is_reserved_key(const char *key)
 {
-    static const char *const own[] = { "name", "source", "output", "status", "handlers" };
-    for (size_t i = 0; i < KAP_COUNT(own); i++)
-        if (strcmp(key, own[i]) == 0)
+    static const char *const reserved[] = { "name", "source", "output", "status", "handlers" };
+    for (size_t i = 0; i < KAP_COUNT(reserved); i++)
+        if (strcmp(key, reserved[i]) == 0)
             return true;
     return false;
 }
@@ -91,22 +92,22 @@ static enum kap_status write_result(const struct kap_rendering *r, const struct 
         kap_json_null(j);
     }
     for (size_t i = 0; i < o->metadata.n; i++)
-        if (!taken(o->metadata.v[i].key.p))
+        if (!is_reserved_key(o->metadata.v[i].key.p))
             metadata.v[metadata.n++] = o->metadata.v[i];
     KAP_TRY(kap_render_pairs(r, &metadata));
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
     if (links.n)
         kap_json_member_str(j, "kapacitor_alert", links.page);
-    kap_json_member_str(j, "name", name_of(r->ev->id, r->arena));
+    kap_json_member_str(j, "name", sanitize_name(r->ev->id, r->arena));
     kap_json_member_str(j, "output", r->ev->message);
-    kap_json_member_str(j, "source", name_of(kap_or(source, c->source), r->arena));
+    kap_json_member_str(j, "source", sanitize_name(kap_or(source, c->source), r->arena));
     kap_json_member_i64(j, "status", statuses[r->ev->level]);
     kap_json_object_end(j);
     return KAP_OK;
 }
 
-static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -120,21 +121,21 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
     if (write_result(&(struct kap_rendering){ &j, ev, env, arena, err }, o, c, source) != KAP_OK)
         return KAP_GIVE_UP;
     kap_buf_addc(&body, '\n');
-    kap_say(env, kap_buf_str(&body));
-    KAP_AUTO_BUF struct kap_buf answer = { .max = 512 };
-    const struct kap_tcp_call call = { env, c->addr, kap_buf_str(&body), 10 * KAP_S, ANSWER_NS };
-    switch (kap_tcp_ask(&call, &answer, err)) {
+    kap_record_content(env, kap_buf_str(&body));
+    KAP_AUTO_BUF struct kap_buf response = { .max = 512 };
+    const struct kap_tcp_call call = { env, c->addr, kap_buf_str(&body), 10 * KAP_S, RESPONSE_WAIT_NS };
+    switch (kap_tcp_exchange(&call, &response, err)) {
     case KAP_OK:
-        if (!kap_str_has_prefix(kap_buf_str(&answer), KAP_STR("invalid")))
+        if (!kap_str_has_prefix(kap_buf_str(&response), KAP_STR("invalid")))
             return KAP_SENT;
-        kap_fail(err, KAP_EINVAL, "sensu answered: %s", answer.p);
+        kap_fail(err, KAP_EINVAL, "sensu answered: %s", response.p);
         return KAP_GIVE_UP;
     case KAP_EINVAL: return KAP_GIVE_UP;
     default: return KAP_RETRY;
     }
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "name", ".id", "\"testName\"" },
     { "source", NULL, "\"Kapacitor\"" },
     { "output", ".message", "\"testOutput\"" },
@@ -144,7 +145,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "addr", "must specify client address" },
     { 0 },
 };
@@ -156,16 +157,16 @@ const struct kap_handler_type kap_handler_sensu = {
     .doc = "Sends each event as a check result to the socket of a Sensu client.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .option = option,
-    .check = check,
-    .inline_failed = "failed to create sensu alert handler",
+    .option = read_option,
+    .check = check_options,
+    .inline_error_prefix = "failed to create sensu alert handler",
     .section = "sensu",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .send = send,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .send = send_event,
 };

@@ -38,25 +38,25 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://instance.service-now.com/api/global/em/jsonv2");
     ((struct config *)config)->source = KAP_STR("Kapacitor");
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
 /* An object in a text, whose values are texts. */
-static enum kap_status write_info(const struct kap_rendering *r, const struct kap_pairs *info)
+static enum kap_status write_additional_info(const struct kap_rendering *r, const struct kap_pairs *info)
 {
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
     if (info->n == 0 && links.n == 0)
@@ -81,22 +81,22 @@ static enum kap_status write_info(const struct kap_rendering *r, const struct ka
 }
 
 /* The web service for events, which takes several: the "em/jsonv2" of the default URL, "em_event.do?JSONv2". */
-static bool takes_records(struct kap_str url)
+static bool expects_records(struct kap_str url)
 {
     return strcasestr(url.p, "jsonv2") != NULL;
 }
 
 /* Severity 0 closes an alert, 5 keeps it open as OK. Where the URL is none of ServiceNow's own, as with a relay, it gets what
  * the reference sends. */
-static bool knows_clear(struct kap_str url)
+static bool supports_clear(struct kap_str url)
 {
-    return takes_records(url) || strcasestr(url.p, "/table/em_") != NULL;
+    return expects_records(url) || strcasestr(url.p, "/table/em_") != NULL;
 }
 
 static enum kap_status write_event(const struct kap_rendering *r, const struct options *o, const struct config *c,
-                                   bool clear)
+                                   bool use_clear)
 {
-    const char *const severities[] = { clear ? "0" : "5", "5", "4", "1" };
+    const char *const severities[] = { use_clear ? "0" : "5", "5", "4", "1" };
     struct kap_str key;
     KAP_TRY(kap_event_render("message_key", kap_or(o->message_key, KAP_STR("{{ .ID }}")), r->ev, r->env, r->arena, &key,
                              r->err));
@@ -108,28 +108,28 @@ static enum kap_status write_event(const struct kap_rendering *r, const struct o
     kap_json_member_str(r->j, "message_key", kap_cut_key(key, 1024, r->arena));
     kap_json_member_str(r->j, "severity", kap_str(severities[r->ev->level]));
     kap_json_member_str(r->j, "description", kap_cut(r->ev->message, 4000, r->arena));
-    return write_info(r, &o->additional_info);
+    return write_additional_info(r, &o->additional_info);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     KAP_AUTO_BODY struct kap_body body;
     const struct kap_rendering r = { kap_body_begin(&body), ev, env, arena, err };
     const struct kap_str url = kap_or(o->url, c->url);
-    if (takes_records(url)) {
+    if (expects_records(url)) {
         kap_json_key(r.j, "records");
         kap_json_array(r.j);
         kap_json_object(r.j);
     }
-    KAP_TRY(write_event(&r, o, c, knows_clear(url)));
-    if (takes_records(url)) {
+    KAP_TRY(write_event(&r, o, c, supports_clear(url)));
+    if (expects_records(url)) {
         kap_json_object_end(r.j);
         kap_json_array_end(r.j);
     }
-    KAP_TRY(kap_body_post(&body, arena, url, ret));
+    KAP_TRY(kap_body_make_request(&body, arena, url, ret));
     ret->body.n--; /* the stock server sends no line feed here */
     ret->headers = kap_json_headers(arena, "Accept: application/json");
     ret->username = kap_or(o->username, c->username).p;
@@ -137,7 +137,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     return KAP_OK;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"id\"" },
     { "source", NULL, "\"Kapacitor\"" },
     { "level", ".level", "\"CRITICAL\"" },
@@ -145,7 +145,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify Alerts URL" },
     { 0 },
 };
@@ -157,16 +157,16 @@ const struct kap_handler_type kap_handler_servicenow = {
     .doc = "Sends each event to ServiceNow Event Management.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "servicenow",
     .url_gets_secrets = true,
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
     .error_member = "error.message,error.detail",
 };

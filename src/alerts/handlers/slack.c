@@ -48,9 +48,9 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
 static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const json_t *value,
@@ -59,36 +59,36 @@ static enum kap_status read_option(void *options, struct kap_arena *arena, const
     return kap_slack_layout_read(&((struct options *)options)->layout, arena, key, value, err);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->is_default = true;
     ((struct config *)config)->username = KAP_STR("kapacitor");
 }
 
-static const char *color_of(enum kap_level l)
+static const char *get_level_color(enum kap_level l)
 {
     return l == KAP_LEVEL_WARNING ? "warning" : l == KAP_LEVEL_CRITICAL ? "danger" : "good";
 }
 
 /* "<!channel>", "<@U123>", "<https://example.com|text>" */
-static const struct kap_markup_escape marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape escapes[] = { { "<", "&lt;" }, { 0 } };
 
 /* Notifications of a phone show the fallback, in which links are no links. Slack has no escape for `*` and `_`, so a report is
  * sent without mrkdwn. */
 static enum kap_status write_attachment(struct kap_json *j, const struct options *o, const struct kap_handler_env *env,
                                         const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
-    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, marks, TEXT_CHARS, arena);
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_CHARS, arena);
     const struct kap_group_data *titled = ev->group_data && ev->group_data->title.n ? ev->group_data : NULL;
-    const struct kap_str body = titled ? kap_event_text(ev, titled->text, marks, arena) : text.whole;
-    const struct kap_str preview = o->preview.n ? kap_event_text(ev, o->preview, marks, arena) : text.title;
+    const struct kap_str body = titled ? kap_event_escape_text(ev, titled->text, escapes, arena) : text.whole;
+    const struct kap_str preview = o->preview.n ? kap_event_escape_text(ev, o->preview, escapes, arena) : text.title;
     const struct kap_str fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
     kap_json_object(j);
     kap_json_member_str(j, "fallback", fallback);
-    kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(color_of(ev->level))));
+    kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(get_level_color(ev->level))));
     if (titled)
-        kap_json_member_str(j, "title", kap_event_text(ev, titled->title, marks, arena));
+        kap_json_member_str(j, "title", kap_event_escape_text(ev, titled->title, escapes, arena));
     kap_json_member_str(j, "text", kap_with_links(env, ev, body, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "mrkdwn_in");
     kap_json_array(j);
@@ -97,13 +97,13 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
     if (o->layout.pretext.n)
         kap_json_cstr(j, "pretext");
     kap_json_array_end(j);
-    KAP_TRY(kap_slack_layout_write(&o->layout, &(struct kap_rendering){ j, ev, env, arena, err }, marks));
+    KAP_TRY(kap_slack_layout_write(&o->layout, &(struct kap_rendering){ j, ev, env, arena, err }, escapes));
     kap_json_object_end(j);
     return KAP_OK;
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -125,7 +125,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_json_member_str(j, "text", KAP_STR(""));
     if (!c->token.n || username.n)
         kap_json_member_str(j, "username", username);
-    KAP_TRY(kap_body_post(&body, arena, c->url, ret));
+    KAP_TRY(kap_body_make_request(&body, arena, c->url, ret));
     if (c->token.n)
         ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
     ret->skip_verify = c->insecure_skip_verify;
@@ -137,7 +137,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 
 /* The API reports errors with status 200: https://api.slack.com/methods/chat.postMessage. Temporary ones are tried
  * again. Webhooks answer "ok", or a status with a word. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, "ok", "true", KAP_SENT },
     { 200, "error", "ratelimited", KAP_RETRY },
     { 200, "error", "rate_limited", KAP_RETRY },
@@ -152,7 +152,7 @@ static const struct kap_http_rule rules[] = {
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "workspace", NULL, NULL },
     { "channel", NULL, NULL },
     { "message", ".message", "\"test slack message\"" },
@@ -162,7 +162,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -175,21 +175,21 @@ const struct kap_handler_type kap_handler_slack = {
            "and `buttons` (text, url, style) are lists of objects, whose texts are templates.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .option = read_option,
     .section = "slack",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
+    .config_needs = required_keys,
+    .tests = test_params,
     .config_many = true,
     .global_is_changes_only = true,
     .config_name = "workspace",
-    .named_by = offsetof(struct options, workspace),
-    .build = build,
-    .wants_text = true,
+    .config_name_offset = offsetof(struct options, workspace),
+    .build = build_request,
+    .requires_message = true,
     .error_member = "error",
-    .rules = rules,
+    .rules = response_rules,
 };

@@ -4,11 +4,11 @@
 #include "alerts/notify/escape_data.h"
 #include "alerts/notify/spec.h"
 
-enum { LABEL, VALUE, STYLE, TEXTS };
+enum { LABEL, VALUE, STYLE, TEXT_COUNT };
 enum { PART_CHARS = 2000 };
 
 struct kap_slack_item {
-    struct kap_str texts[TEXTS]; /* templates; a field has no style */
+    struct kap_str texts[TEXT_COUNT]; /* templates; a field has no style */
     bool is_short;
 };
 
@@ -54,56 +54,57 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
 }
 
 static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text,
-                       const struct kap_markup_escape *marks)
+                       const struct kap_markup_escape *escapes)
 {
     if (text.n)
-        kap_json_member_str(r->j, key, kap_cut(kap_event_text(r->ev, text, marks, r->arena), PART_CHARS, r->arena));
+        kap_json_member_str(r->j, key,
+                            kap_cut(kap_event_escape_text(r->ev, text, escapes, r->arena), PART_CHARS, r->arena));
 }
 
 /* A button whose URL is empty for this alert is left out. */
 static enum kap_status write_item(const struct kap_slack_item *item, const char *const *keys,
-                                  const struct kap_rendering *r, const struct kap_markup_escape *marks)
+                                  const struct kap_rendering *r, const struct kap_markup_escape *escapes)
 {
-    struct kap_str texts[TEXTS] = { 0 };
+    struct kap_str texts[TEXT_COUNT] = { 0 };
     for (size_t k = 0; keys[k]; k++)
         KAP_TRY(kap_event_render(keys[k], item->texts[k], r->ev, r->env, r->arena, &texts[k], r->err));
     if (keys == button_keys && kap_str_trim(texts[VALUE]).n == 0)
         return KAP_OK;
     kap_json_object(r->j);
-    write_text(r, keys[LABEL], texts[LABEL], marks);
+    write_text(r, keys[LABEL], texts[LABEL], escapes);
     if (keys == field_keys) {
-        write_text(r, "value", texts[VALUE], marks);
+        write_text(r, "value", texts[VALUE], escapes);
         kap_json_member_bool(r->j, "short", item->is_short);
     } else {
         kap_json_member_cstr(r->j, "type", "button");
         kap_json_member_str(r->j, "url",
-                            kap_str_trim(kap_event_url(r->ev, texts[VALUE], item->texts[VALUE], r->arena)));
-        write_text(r, "style", texts[STYLE], marks);
+                            kap_str_trim(kap_event_escape_url(r->ev, texts[VALUE], item->texts[VALUE], r->arena)));
+        write_text(r, "style", texts[STYLE], escapes);
     }
     kap_json_object_end(r->j);
     return KAP_OK;
 }
 
 static enum kap_status write_items(const char *key, struct kap_slack_items items, const char *const *keys,
-                                   const struct kap_rendering *r, const struct kap_markup_escape *marks)
+                                   const struct kap_rendering *r, const struct kap_markup_escape *escapes)
 {
     if (items.n == 0)
         return KAP_OK;
     kap_json_key(r->j, key);
     kap_json_array(r->j);
     for (size_t i = 0; i < items.n; i++)
-        KAP_TRY(write_item(&items.v[i], keys, r, marks));
+        KAP_TRY(write_item(&items.v[i], keys, r, escapes));
     kap_json_array_end(r->j);
     return KAP_OK;
 }
 
 enum kap_status kap_slack_layout_write(const struct kap_slack_layout *layout, const struct kap_rendering *r,
-                                       const struct kap_markup_escape *marks)
+                                       const struct kap_markup_escape *escapes)
 {
     if (layout->title_link.n)
         kap_json_member_str(r->j, "title_link", layout->title_link);
-    write_text(r, "pretext", layout->pretext, marks);
-    write_text(r, "footer", layout->footer, marks);
-    KAP_TRY(write_items("fields", layout->fields, field_keys, r, marks));
-    return write_items("actions", layout->buttons, button_keys, r, marks);
+    write_text(r, "pretext", layout->pretext, escapes);
+    write_text(r, "footer", layout->footer, escapes);
+    KAP_TRY(write_items("fields", layout->fields, field_keys, r, escapes));
+    return write_items("actions", layout->buttons, button_keys, r, escapes);
 }

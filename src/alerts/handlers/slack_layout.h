@@ -22,6 +22,6 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
                                       const json_t *value, struct kap_error *err);
 /* Writes the parts that are not empty as members of the attachment. `marks` are escaped where they come from the data. */
 enum kap_status kap_slack_layout_write(const struct kap_slack_layout *layout, const struct kap_rendering *r,
-                                       const struct kap_markup_escape *marks);
+                                       const struct kap_markup_escape *escapes);
 
 #endif

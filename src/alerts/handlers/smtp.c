@@ -27,8 +27,8 @@ struct config {
     struct kap_strings to, to_templates;
 };
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_texts(&((struct options *)options)->to, arena, args, nargs, 0, "email", err);
 }
@@ -70,15 +70,15 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
     struct config *c = config;
-    kap_props_empty(c, config_props);
+    kap_props_init_strings(c, config_props);
     c->host = KAP_STR("localhost");
     c->port = 25;
     c->idle_timeout_ns = 30 * KAP_S;
@@ -95,7 +95,7 @@ static enum kap_status check_oauth(const struct kap_oauth_client *o, struct kap_
                         : kap_fail(err, KAP_EINVAL, "a login by OAuth needs oauth-tenant-id or oauth-token-url");
 }
 
-static enum kap_status config_check(const void *config, struct kap_error *err)
+static enum kap_status check_config(const void *config, struct kap_error *err)
 {
     const struct config *c = config;
     if (c->host.n == 0)
@@ -119,37 +119,38 @@ static const char *precheck(const void *options, const void *config)
            "oauth-client-id and oauth-client-secret";
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
 
 /* --- sending --- */
 
-static enum kap_status add_all(struct kap_strings *to, struct kap_strings texts, const struct kap_event *ev,
-                               const struct kap_handler_env *env, struct kap_arena *arena, struct kap_error *err)
+static enum kap_status add_rendered_recipients(struct kap_strings *to, struct kap_strings texts,
+                                               const struct kap_event *ev, const struct kap_handler_env *env,
+                                               struct kap_arena *arena, struct kap_error *err)
 {
     for (size_t i = 0; i < texts.n; i++) {
         struct kap_str s;
         KAP_TRY(kap_event_render("to", texts.v[i], ev, env, arena, &s, err));
-        if (!kap_event_render_says_nothing(texts.v[i], s))
+        if (!kap_event_render_is_empty(texts.v[i], s))
             kap_mail_add_list(to, s, arena);
     }
     return KAP_OK;
 }
 
-static enum kap_status recipients(const struct options *o, const struct config *c, const struct kap_event *ev,
-                                  const struct kap_handler_env *env, struct kap_arena *arena, struct kap_strings *ret,
-                                  struct kap_error *err)
+static enum kap_status find_recipients(const struct options *o, const struct config *c, const struct kap_event *ev,
+                                       const struct kap_handler_env *env, struct kap_arena *arena,
+                                       struct kap_strings *ret, struct kap_error *err)
 {
     struct kap_strings to = { 0 };
     for (size_t i = 0; i < o->to.n; i++) /* they are rendered */
         kap_mail_add_list(&to, o->to.v[i], arena);
-    KAP_TRY(add_all(&to, o->to_templates, ev, env, arena, err));
+    KAP_TRY(add_rendered_recipients(&to, o->to_templates, ev, env, arena, err));
     if (to.n == 0) {
         for (size_t i = 0; i < c->to.n; i++)
             kap_mail_add_list(&to, c->to.v[i], arena);
-        KAP_TRY(add_all(&to, c->to_templates, ev, env, arena, err));
+        KAP_TRY(add_rendered_recipients(&to, c->to_templates, ev, env, arena, err));
     }
     for (size_t i = 0; i < to.n; i++)
         if (memchr(to.v[i].p, '\n', to.v[i].n) || memchr(to.v[i].p, '\r', to.v[i].n))
@@ -161,7 +162,7 @@ static enum kap_status recipients(const struct options *o, const struct config *
 }
 
 /* What EHLO says: a full host name, or an address in brackets (RFC 5321, 4.1.3 and 4.1.4). */
-static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
+static const char *make_ehlo_name(struct kap_str hostname, struct kap_arena *arena)
 {
     unsigned char address[sizeof(struct in6_addr)];
     hostname = kap_address_split_optional(hostname).name;
@@ -184,18 +185,18 @@ static struct kap_oauth_request make_token_request(struct kap_oauth_client clien
     return client.id.n ? kap_oauth_make_request(&client, arena) : (struct kap_oauth_request){ 0 };
 }
 
-static struct kap_smtp_server server_of(const struct config *c, const struct kap_handler_env *env,
-                                        struct kap_arena *arena)
+static struct kap_smtp_server make_server_settings(const struct config *c, const struct kap_handler_env *env,
+                                                   struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 }; /* libcurl takes it from the URL's path */
-    kap_url_escape(&name, kap_str(own_name(env->hostname, arena)));
+    kap_url_escape(&name, kap_str(make_ehlo_name(env->hostname, arena)));
     return (struct kap_smtp_server){
         .url = kap_str(kap_arena_printf(arena, "%s://" KAP_HOST_FORMAT ":%d/%.*s", c->port == 465 ? "smtps" : "smtp",
                                         KAP_HOST_ARG(c->host), (int)c->port, KAP_STR_ARG(kap_buf_str(&name)))),
-        .username = c->oauth.id.n ? kap_or(c->username, kap_mail_address(c->from)) : c->username,
+        .username = c->oauth.id.n ? kap_or(c->username, kap_mail_get_address(c->from)) : c->username,
         .oauth = make_token_request(c->oauth, arena),
         .password = c->password,
-        .from = kap_mail_address(c->from),
+        .from = kap_mail_get_address(c->from),
         .no_verify = c->no_verify,
         .requires_tls = c->requires_tls,
     };
@@ -207,24 +208,24 @@ static struct kap_event make_content(const struct kap_handler_env *env, const st
 {
     const struct kap_report report = kap_report_make(env, ev, KAP_REPORT_MESSAGE | KAP_REPORT_DETAILS, arena);
     struct kap_event content = kap_event_borrow(ev);
-    mail->plain = mail->links = mail->plain_links = KAP_STR("");
+    mail->plain = mail->html_links = mail->plain_links = KAP_STR("");
     if (report.replaces & KAP_REPORT_MESSAGE)
         content.message = report.title;
     if (report.replaces & KAP_REPORT_DETAILS) {
         const struct kap_links links = kap_alert_links(env, ev, arena);
-        content.whole_details = false;
+        content.has_default_details = false;
         content.details = kap_report_write_html(&report, &links, arena);
         mail->plain = kap_report_write_plain(&report, &links, arena);
     } else {
-        mail->links = kap_links_line(env, ev, KAP_LINKS_HTML, arena);
+        mail->html_links = kap_links_line(env, ev, KAP_LINKS_HTML, arena);
         mail->plain_links = kap_links_line(env, ev, KAP_LINKS_PLAIN, arena);
     }
     return content;
 }
 
 /* As people read it: without its parts and their encoding. */
-static void say(const struct kap_handler_env *env, const struct kap_mail *mail, const struct kap_event *ev,
-                struct kap_arena *arena)
+static void record_sent_text(const struct kap_handler_env *env, const struct kap_mail *mail, const struct kap_event *ev,
+                             struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; i < mail->to.n; i++)
@@ -232,9 +233,9 @@ static void say(const struct kap_handler_env *env, const struct kap_mail *mail, 
     kap_buf_addf(&text, "\nSubject: %.*s\n\n", KAP_STR_ARG(ev->message));
     kap_buf_add(&text, mail->plain);
     if (mail->plain.n == 0)
-        kap_mail_plain(&text, kap_event_details(ev, arena));
+        kap_mail_html_to_text(&text, kap_event_get_details(ev, arena));
     kap_buf_add(&text, mail->plain_links);
-    kap_say(env, kap_buf_str(&text));
+    kap_record_content(env, kap_buf_str(&text));
 }
 
 static enum kap_verdict send_mail(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -244,50 +245,50 @@ static enum kap_verdict send_mail(const void *options, const struct kap_handler_
     const struct config *c = env->config;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_strings to = { 0 };
-    if (recipients(options, c, ev, env, arena, &to, err) != KAP_OK)
+    if (find_recipients(options, c, ev, env, arena, &to, err) != KAP_OK)
         return KAP_GIVE_UP;
-    const struct kap_smtp_server server = server_of(c, env, arena);
+    const struct kap_smtp_server server = make_server_settings(c, env, arena);
     struct kap_mail mail = { .from = c->from, .to = to, .sent_ns = kap_clock_wall(&kap_clock_system) };
     const struct kap_event content = make_content(env, ev, &mail, arena);
-    say(env, &mail, &content, arena);
+    record_sent_text(env, &mail, &content, arena);
     struct kap_strings addresses = { KAP_ARENA_ARRAY(arena, struct kap_str, to.n), to.n };
     for (size_t i = 0; i < to.n; i++)
-        addresses.v[i] = kap_mail_address(to.v[i]);
+        addresses.v[i] = kap_mail_get_address(to.v[i]);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct kap_smtp_reply answer;
+    struct kap_smtp_reply reply;
     kap_mail_write(&text, &mail, &content);
     struct kap_smtp_mail out = { addresses, kap_buf_str(&text) };
-    enum kap_verdict verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
-    if (verdict == KAP_GIVE_UP && answer.reply == TOO_LARGE) {
-        const struct kap_event bare = kap_event_without_data(&content);
+    enum kap_verdict verdict = kap_smtp_send(&server, &out, env, arena, &reply, err);
+    if (verdict == KAP_GIVE_UP && reply.code == TOO_LARGE) {
+        const struct kap_event without_data = kap_event_without_data(&content);
         mail.plain = kap_cut(mail.plain, SHORT_CHARS, arena);
         kap_buf_reset(&text);
-        kap_mail_write(&text, &mail, &bare);
+        kap_mail_write(&text, &mail, &without_data);
         out.text = kap_buf_str(&text);
-        verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
+        verdict = kap_smtp_send(&server, &out, env, arena, &reply, err);
     }
-    if (verdict == KAP_SENT && answer.deferred.n)
-        kap_smtp_send_later(&server, &(struct kap_smtp_mail){ answer.deferred, out.text });
+    if (verdict == KAP_SENT && reply.deferred.n)
+        kap_smtp_send_later(&server, &(struct kap_smtp_mail){ reply.deferred, out.text });
     return verdict;
 }
 
-void kap_mail_keep_in(const char *folder, const struct kap_handler_env *env)
+void kap_mail_open_spool(const char *folder, const struct kap_handler_env *env)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct config *c = env->nconfigs ? env->config : NULL;
-    const struct kap_smtp_server server = c && c->enabled ? server_of(c, env, arena)
+    const struct kap_smtp_server server = c && c->enabled ? make_server_settings(c, env, arena)
                                                           : (struct kap_smtp_server){ .url = KAP_STR("") };
-    kap_smtp_keep_in(folder, server.url.n ? &server : NULL);
+    kap_smtp_open_spool(folder, server.url.n ? &server : NULL);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "to", NULL, NULL },
     { "subject", ".message", "\"test subject\"" },
     { "body", ".details", "\"test body\"" },
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "from", "must provide a 'from' address" },
     { 0 },
 };
@@ -301,17 +302,17 @@ const struct kap_handler_type kap_handler_smtp = {
            "text.",
     .signature = "(to ...string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "smtp",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .config_check = config_check,
+    .config_needs = required_keys,
+    .config_check = check_config,
     .precheck = precheck,
-    .tests = tests,
+    .tests = test_params,
     .send = send_mail,
 };

@@ -13,100 +13,101 @@
 
 #include <time.h>
 
-struct later {
+struct deferred_mail {
     struct kap_arena *arena; /* holds all of it */
     struct kap_smtp_server server;
     struct kap_spooled_mail spooled;
-    struct later *next;
+    struct deferred_mail *next;
 };
 
-enum { KEPT_MAX = 1000 };
+enum { DEFERRED_MAX = 1000 };
 
 #define TOO_OLD_NS (24 * KAP_HOUR) /* what waited for a server that was down for so long is no alert any more */
 
-static const int64_t pauses[] = { KAP_S, KAP_MINUTE, 5 * KAP_MINUTE, 20 * KAP_MINUTE, KAP_HOUR };
+static const int64_t retry_pauses_ns[] = { KAP_S, KAP_MINUTE, 5 * KAP_MINUTE, 20 * KAP_MINUTE, KAP_HOUR };
 
 static kap_mutex lock = KAP_MUTEX("handlers/smtp_later");
-static pthread_cond_t more = PTHREAD_COND_INITIALIZER;
-static struct later *first; /* by the time when they are due */
-static size_t kept;
+static pthread_cond_t queue_changed = PTHREAD_COND_INITIALIZER;
+static struct deferred_mail *queue; /* by the time when they are due */
+static size_t deferred_count;
 static bool has_thread;
-static char *folder;            /* NULL: they wait in memory alone */
-static struct kap_steady dates; /* by which they are due: a clock that is set delays none, and makes none too old */
+static char *spool_folder; /* NULL: they wait in memory alone */
+static struct kap_steady
+    steady_clock; /* by which they are due: a clock that is set delays none, and makes none too old */
 
 /* With the lock. */
-static int64_t now(void)
+static int64_t read_clock(void)
 {
-    if (!dates.system)
-        dates = kap_steady_open(folder, &kap_clock_system);
-    return kap_steady_now(&dates);
+    if (!steady_clock.system)
+        steady_clock = kap_steady_open(spool_folder, &kap_clock_system);
+    return kap_steady_now(&steady_clock);
 }
 
 /* With the lock. */
-static void put(struct later *l)
+static void enqueue(struct deferred_mail *l)
 {
-    struct later **at = &first;
+    struct deferred_mail **at = &queue;
     while (*at && (*at)->spooled.due_ns <= l->spooled.due_ns)
         at = &(*at)->next;
     l->next = *at;
     *at = l;
-    pthread_cond_signal(&more);
+    pthread_cond_signal(&queue_changed);
 }
 
-static void put_for_later(struct later *l)
+static void schedule_retry(struct deferred_mail *l)
 {
     struct kap_spooled_mail *m = &l->spooled;
-    m->due_ns = now() + pauses[m->tried++];
+    m->due_ns = read_clock() + retry_pauses_ns[m->tried++];
     struct kap_error err;
     enum kap_status status = KAP_OK;
-    if (folder)
-        status = kap_steady_keep(&dates, folder) ? kap_smtp_spool_put(folder, m, l->arena, &err)
-                                                 : kap_fail(&err, KAP_EIO, "%s", strerror(errno));
+    if (spool_folder)
+        status = kap_steady_save(&steady_clock, spool_folder) ? kap_smtp_spool_put(spool_folder, m, l->arena, &err)
+                                                              : kap_fail(&err, KAP_EIO, "%s", strerror(errno));
     if (status != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "a mail that its server takes later would be lost at a restart",
                       kap_kv_s("path", m->path), kap_kv_s("err", err.msg));
-    put(l);
+    enqueue(l);
 }
 
 /* The next one that is due; waits for it. */
-static struct later *take(void)
+static struct deferred_mail *await_due_mail(void)
 {
     kap_lock(&lock);
-    while (!first || first->spooled.due_ns > now()) {
-        if (first)
-            kap_cond_wait_for(&more, &lock, first->spooled.due_ns - now());
+    while (!queue || queue->spooled.due_ns > read_clock()) {
+        if (queue)
+            kap_cond_wait_for(&queue_changed, &lock, queue->spooled.due_ns - read_clock());
         else
-            kap_cond_wait(&more, &lock);
+            kap_cond_wait(&queue_changed, &lock);
     }
-    struct later *l = first;
-    first = l->next;
+    struct deferred_mail *l = queue;
+    queue = l->next;
     kap_unlock(&lock);
     return l;
 }
 
 /* False: a recipient has not got it yet, and may still get it. */
-static bool is_done(struct later *l)
+static bool attempt_delivery(struct deferred_mail *l)
 {
     static const struct kap_handler_env env;
-    struct kap_smtp_reply answer;
+    struct kap_smtp_reply reply;
     struct kap_error err;
     struct kap_spooled_mail *m = &l->spooled;
-    const enum kap_verdict verdict = kap_smtp_send(&l->server, &m->mail, &env, l->arena, &answer, &err);
+    const enum kap_verdict verdict = kap_smtp_send(&l->server, &m->mail, &env, l->arena, &reply, &err);
     if (verdict == KAP_SENT)
-        m->mail.to = answer.deferred;
-    return m->tried >= KAP_COUNT(pauses) || (verdict == KAP_SENT ? m->mail.to.n == 0 : verdict != KAP_RETRY);
+        m->mail.to = reply.deferred;
+    return m->tried >= KAP_COUNT(retry_pauses_ns) || (verdict == KAP_SENT ? m->mail.to.n == 0 : verdict != KAP_RETRY);
 }
 
-static void *run(void *arg)
+static void *run_retry_thread(void *arg)
 {
     for (;;) {
-        struct later *l = take();
-        const bool done = is_done(l);
+        struct deferred_mail *l = await_due_mail();
+        const bool done = attempt_delivery(l);
         kap_lock(&lock);
         if (done)
-            kept--;
+            deferred_count--;
         else
-            put_for_later(l);
+            schedule_retry(l);
         kap_unlock(&lock);
         if (done) {
             kap_smtp_spool_drop(&l->spooled);
@@ -116,7 +117,7 @@ static void *run(void *arg)
     return NULL;
 }
 
-static void copy_server(struct later *l, const struct kap_smtp_server *server)
+static void copy_server(struct deferred_mail *l, const struct kap_smtp_server *server)
 {
     l->server = (struct kap_smtp_server){ .url = kap_arena_str(l->arena, server->url),
                                           .username = kap_arena_str(l->arena, server->username),
@@ -129,22 +130,22 @@ static void copy_server(struct later *l, const struct kap_smtp_server *server)
 }
 
 /* With the lock; false: there is no room. */
-static bool has_room(void)
+static bool reserve_slot(void)
 {
     pthread_t thread;
-    if (!has_thread && kap_thread_start(&thread, "mail later", run, NULL) == 0) {
+    if (!has_thread && kap_thread_start(&thread, "mail later", run_retry_thread, NULL) == 0) {
         pthread_detach(thread);
         has_thread = true;
     }
-    const bool fits = has_thread && kept < KEPT_MAX;
-    kept += fits;
+    const bool fits = has_thread && deferred_count < DEFERRED_MAX;
+    deferred_count += fits;
     return fits;
 }
 
 void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail)
 {
     struct kap_arena *arena = kap_arena_new();
-    struct later *l = KAP_ARENA_NEW(arena, struct later);
+    struct deferred_mail *l = KAP_ARENA_NEW(arena, struct deferred_mail);
     l->arena = arena;
     copy_server(l, server);
     l->spooled.mail = (struct kap_smtp_mail){ { KAP_ARENA_ARRAY(arena, struct kap_str, mail->to.n), mail->to.n },
@@ -152,9 +153,9 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
     for (size_t i = 0; i < mail->to.n; i++)
         l->spooled.mail.to.v[i] = kap_arena_str(arena, mail->to.v[i]);
     kap_lock(&lock);
-    const bool fits = has_room();
+    const bool fits = reserve_slot();
     if (fits)
-        put_for_later(l);
+        schedule_retry(l);
     kap_unlock(&lock);
     if (!fits)
         kap_arena_free(arena);
@@ -162,15 +163,15 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
 
 /* --- those of the last start --- */
 
-static void take_up(void *server, const struct kap_spooled_mail *m, struct kap_arena *arena)
+static void resume_spooled_mail(void *server, const struct kap_spooled_mail *m, struct kap_arena *arena)
 {
     kap_lock(&lock);
-    const bool is_old = m->due_ns < now() - TOO_OLD_NS;
-    if (!is_old && has_room()) {
-        struct later *l = KAP_ARENA_NEW(arena, struct later);
-        *l = (struct later){ .arena = arena, .spooled = *m };
+    const bool is_old = m->due_ns < read_clock() - TOO_OLD_NS;
+    if (!is_old && reserve_slot()) {
+        struct deferred_mail *l = KAP_ARENA_NEW(arena, struct deferred_mail);
+        *l = (struct deferred_mail){ .arena = arena, .spooled = *m };
         copy_server(l, server);
-        put(l);
+        enqueue(l);
         arena = NULL;
     }
     kap_unlock(&lock);
@@ -181,7 +182,7 @@ static void take_up(void *server, const struct kap_spooled_mail *m, struct kap_a
     kap_arena_free(arena);
 }
 
-void kap_smtp_keep_in(const char *path, const struct kap_smtp_server *server)
+void kap_smtp_open_spool(const char *path, const struct kap_smtp_server *server)
 {
     struct kap_error err;
     if (kap_make_folder(path, 0700, &err) != KAP_OK) {
@@ -190,11 +191,11 @@ void kap_smtp_keep_in(const char *path, const struct kap_smtp_server *server)
     }
     kap_make_private(path);
     kap_lock(&lock);
-    kap_free(folder);
-    folder = kap_strdup(path);
-    dates = kap_steady_open(folder, &kap_clock_system);
-    (void)kap_steady_keep(&dates, folder);
+    kap_free(spool_folder);
+    spool_folder = kap_strdup(path);
+    steady_clock = kap_steady_open(spool_folder, &kap_clock_system);
+    (void)kap_steady_save(&steady_clock, spool_folder);
     kap_unlock(&lock);
     if (server)
-        kap_smtp_spool_each(path, take_up, (void *)(uintptr_t)server);
+        kap_smtp_spool_each(path, resume_spooled_mail, (void *)(uintptr_t)server);
 }

@@ -8,110 +8,110 @@
 #include <ctype.h>
 #include <strings.h>
 
-enum tls { NOT_OFFERED, OFFERED, ASKED_FOR, REFUSED };
+enum starttls_state { TLS_NOT_OFFERED, TLS_OFFERED, TLS_REQUESTED, TLS_REFUSED };
 
 /* Ways to log in, as CURLOPT_LOGIN_OPTIONS. libcurl alone would take the strongest one that it knows, which fails where passwords are
  * stored as hashes (DIGEST-MD5, CRAM-MD5) or logins need a domain (GSSAPI, NTLM). */
-#define PASSWORD_WAYS "AUTH=PLAIN;AUTH=LOGIN"
-#define TOKEN_WAYS "AUTH=XOAUTH2"
-#define OTHER_WAYS "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM"
+#define PASSWORD_MECHANISMS "AUTH=PLAIN;AUTH=LOGIN"
+#define TOKEN_MECHANISMS "AUTH=XOAUTH2"
+#define OTHER_MECHANISMS "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM"
 
 struct session {
     const struct kap_handler_env *env;
-    enum tls tls;
-    bool has_password;                 /* or a token */
-    const char *token;                 /* NULL: the login is not by XOAUTH2 */
-    bool takes_token;                  /* the latest EHLO offers XOAUTH2 */
-    bool offers_login, takes_password; /* the latest EHLO: some way to log in; PLAIN or LOGIN */
+    enum starttls_state tls;
+    bool has_credentials;               /* or a token */
+    const char *token;                  /* NULL: the login is not by XOAUTH2 */
+    bool offers_xoauth2;                /* the latest EHLO offers XOAUTH2 */
+    bool offers_login, offers_password; /* the latest EHLO: some way to log in; PLAIN or LOGIN */
     const struct kap_smtp_mail *mail;
-    size_t given;
+    size_t sent_bytes;
     int *replies; /* the latest: of all recipients, and one more */
-    size_t n, nkept;
-    bool named;          /* all recipients have their reply */
-    struct kap_buf said; /* the latest refusal, of all its lines */
-    bool says_more;
+    size_t nreplies, nslots;
+    bool has_data_begun;        /* all recipients have their reply */
+    struct kap_buf error_reply; /* the latest refusal, of all its lines */
+    bool error_continues;
 };
 
-static size_t give(char *to, size_t size, size_t n, void *ctx)
+static size_t on_read_text(char *to, size_t size, size_t n, void *ctx)
 {
     struct session *s = ctx;
-    const size_t take = KAP_MIN(size * n, s->mail->text.n - s->given);
-    if (s->given == 0 && !kap_may_leave(s->env))
+    const size_t count = KAP_MIN(size * n, s->mail->text.n - s->sent_bytes);
+    if (s->sent_bytes == 0 && !kap_may_send(s->env))
         return CURL_READFUNC_ABORT;
-    memcpy(to, s->mail->text.p + s->given, take);
-    s->given += take;
-    return take;
+    memcpy(to, s->mail->text.p + s->sent_bytes, count);
+    s->sent_bytes += count;
+    return count;
 }
 
 /* A stop of the server ends a session whose text has not begun to leave. Later the mail would be sent twice, so
  * the session continues until the stop is overdue. */
-static int watch_stop(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+static int on_progress(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     const struct session *s = ctx;
-    return (s->given == 0 && kap_server_ends(s->env)) || kap_stop_is_overdue();
+    return (s->sent_bytes == 0 && kap_server_is_stopping(s->env)) || kap_stop_is_overdue();
 }
 
 /* STARTTLS follows an EHLO that offers it. If the server offers it and then refuses it, the connection may be
  * intercepted. */
-static void follow_tls(struct session *s, const char *line, size_t n, int64_t reply, bool goes_on)
+static void track_starttls(struct session *s, const char *line, size_t n, int64_t reply, bool has_more_lines)
 {
     if (n > 12 && strncasecmp(line + 4, "STARTTLS", 8) == 0)
-        s->tls = OFFERED;
-    if (goes_on)
+        s->tls = TLS_OFFERED;
+    if (has_more_lines)
         return;
-    if (s->tls == ASKED_FOR)
-        s->tls = reply == 220 ? NOT_OFFERED : REFUSED;
-    else if (s->tls == OFFERED)
-        s->tls = ASKED_FOR;
+    if (s->tls == TLS_REQUESTED)
+        s->tls = reply == 220 ? TLS_NOT_OFFERED : TLS_REFUSED;
+    else if (s->tls == TLS_OFFERED)
+        s->tls = TLS_REQUESTED;
 }
 
 /* The reply to EHLO has a line like "AUTH GSSAPI LOGIN". */
-static void note_logins(struct session *s, struct kap_str offer)
+static void record_login_offer(struct session *s, struct kap_str offer)
 {
     if (offer.n < 5 || strncasecmp(offer.p, "AUTH ", 5) != 0)
         return;
     s->offers_login = true;
-    s->takes_password = s->takes_token = false;
+    s->offers_password = s->offers_xoauth2 = false;
     for (size_t at = 5, end; at < offer.n; at = end + 1) {
         for (end = at; end < offer.n && !isspace((unsigned char)offer.p[end]);)
             end++;
-        const struct kap_str way = kap_strn(offer.p + at, end - at);
-        s->takes_password |= kap_str_is_nocase(way, "PLAIN") || kap_str_is_nocase(way, "LOGIN");
-        s->takes_token |= kap_str_is_nocase(way, "XOAUTH2");
+        const struct kap_str mechanism = kap_strn(offer.p + at, end - at);
+        s->offers_password |= kap_str_is_nocase(mechanism, "PLAIN") || kap_str_is_nocase(mechanism, "LOGIN");
+        s->offers_xoauth2 |= kap_str_is_nocase(mechanism, "XOAUTH2");
     }
 }
 
-static void keep_words(struct session *s, struct kap_str line, bool goes_on)
+static void record_error_line(struct session *s, struct kap_str line, bool has_more_lines)
 {
-    if (!s->says_more)
-        kap_buf_reset(&s->said);
-    const size_t from = s->says_more ? KAP_MIN(line.n, (size_t)4) : 0; /* the number once */
-    kap_buf_adds(&s->said, s->says_more ? " " : "");
-    kap_buf_add(&s->said, kap_str_trim(kap_strn(line.p + from, line.n - from)));
-    s->says_more = goes_on;
+    if (!s->error_continues)
+        kap_buf_reset(&s->error_reply);
+    const size_t from = s->error_continues ? KAP_MIN(line.n, (size_t)4) : 0; /* the number once */
+    kap_buf_adds(&s->error_reply, s->error_continues ? " " : "");
+    kap_buf_add(&s->error_reply, kap_str_trim(kap_strn(line.p + from, line.n - from)));
+    s->error_continues = has_more_lines;
 }
 
 /* Right before 354, "go ahead", come the replies to the recipients, in their order. */
-static size_t take_reply(char *line, size_t size, size_t n, void *ctx)
+static size_t on_reply_line(char *line, size_t size, size_t n, void *ctx)
 {
     struct session *s = ctx;
-    const bool goes_on = size * n > 3 && line[3] == '-';
+    const bool has_more_lines = size * n > 3 && line[3] == '-';
     int64_t reply;
     if (size * n < 3 || !kap_str_to_i64(kap_strn(line, 3), &reply))
         return size * n;
-    follow_tls(s, line, size * n, reply, goes_on);
+    track_starttls(s, line, size * n, reply, has_more_lines);
     if (reply == 250 && size * n > 4)
-        note_logins(s, kap_strn(line + 4, size * n - 4));
+        record_login_offer(s, kap_strn(line + 4, size * n - 4));
     if (reply >= 400) /* behind it may come the answer to QUIT */
-        keep_words(s, kap_strn(line, size * n), goes_on);
-    if (s->tls == REFUSED && s->has_password)
+        record_error_line(s, kap_strn(line, size * n), has_more_lines);
+    if (s->tls == TLS_REFUSED && s->has_credentials)
         return 0; /* ends the session */
-    if (s->named || goes_on)
+    if (s->has_data_begun || has_more_lines)
         return size * n;
     if (reply == 354)
-        s->named = true;
+        s->has_data_begun = true;
     else
-        s->replies[s->n++ % s->nkept] = (int)reply;
+        s->replies[s->nreplies++ % s->nslots] = (int)reply;
     return size * n;
 }
 
@@ -120,26 +120,26 @@ static void find_deferred(const struct session *s, struct kap_arena *arena, stru
     const struct kap_strings to = s->mail->to;
     ret->v = KAP_ARENA_ARRAY(arena, struct kap_str, to.n);
     ret->n = 0;
-    for (size_t i = 0; s->named && s->n >= to.n && i < to.n; i++)
-        if (s->replies[(s->n - to.n + i) % s->nkept] / 100 == 4)
+    for (size_t i = 0; s->has_data_begun && s->nreplies >= to.n && i < to.n; i++)
+        if (s->replies[(s->nreplies - to.n + i) % s->nslots] / 100 == 4)
             ret->v[ret->n++] = to.v[i];
 }
 
 /* No recipient got it, and one of them was refused only temporarily. */
-static bool may_pass(const struct session *s)
+static bool has_temporary_rejection(const struct session *s)
 {
-    for (size_t i = 0; !s->named && i < KAP_MIN(s->n, s->nkept); i++)
+    for (size_t i = 0; !s->has_data_begun && i < KAP_MIN(s->nreplies, s->nslots); i++)
         if (s->replies[i] / 10 == 45)
             return true;
     return false;
 }
 
-static enum kap_verdict judge(const struct session *s, CURLcode code, long reply, const char *error,
-                              struct kap_error *err)
+static enum kap_verdict evaluate_session(const struct session *s, CURLcode code, long reply, const char *error,
+                                         struct kap_error *err)
 {
     if (code == CURLE_OK)
         return KAP_SENT;
-    if (s->tls == REFUSED && s->has_password) {
+    if (s->tls == TLS_REFUSED && s->has_credentials) {
         kap_fail(err, KAP_EIO, "smtp: the server offers TLS and refuses it: no password is sent without");
         return KAP_RETRY;
     }
@@ -147,23 +147,24 @@ static enum kap_verdict judge(const struct session *s, CURLcode code, long reply
         kap_fail(err, KAP_EIO, "smtp: the server does not accept STARTTLS, and require-tls is set");
         return KAP_RETRY;
     }
-    if (code == CURLE_ABORTED_BY_CALLBACK && kap_server_ends(s->env)) {
+    if (code == CURLE_ABORTED_BY_CALLBACK && kap_server_is_stopping(s->env)) {
         kap_fail(err, KAP_EIO, "smtp: the server is stopping");
-        return s->given == s->mail->text.n ? KAP_UNSURE : KAP_RETRY;
+        return s->sent_bytes == s->mail->text.n ? KAP_UNSURE : KAP_RETRY;
     }
-    if (code == CURLE_LOGIN_DENIED && s->token && !s->takes_token)
+    if (code == CURLE_LOGIN_DENIED && s->token && !s->offers_xoauth2)
         kap_fail(err, KAP_EIO, "smtp: the server does not offer a login by XOAUTH2");
-    else if (reply >= 400 && s->said.n)
-        kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->said)));
+    else if (reply >= 400 && s->error_reply.n)
+        kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->error_reply)));
     else
         kap_fail(err, KAP_EIO, "smtp: %s", *error ? error : curl_easy_strerror(code));
-    if (code == CURLE_OPERATION_TIMEDOUT && s->given == s->mail->text.n) /* the server has it, and said nothing */
+    if (code == CURLE_OPERATION_TIMEDOUT && s->sent_bytes == s->mail->text.n) /* the server has it, and said nothing */
         return KAP_UNSURE;
-    return reply / 100 == 5 && !may_pass(s) ? KAP_GIVE_UP : KAP_RETRY; /* 4yz is temporary, 5yz permanent */
+    return reply / 100 == 5 && !has_temporary_rejection(s) ? KAP_GIVE_UP
+                                                           : KAP_RETRY; /* 4yz is temporary, 5yz permanent */
 }
 
-static void set_up(CURL *e, const struct kap_smtp_server *server, struct session *s, struct curl_slist *to,
-                   struct kap_arena *arena)
+static void set_curl_options(CURL *e, const struct kap_smtp_server *server, struct session *s, struct curl_slist *to,
+                             struct kap_arena *arena)
 {
     kap_http_url(e, server->url);
     kap_http_set_up(e, (struct kap_http_tls){ .skip_verify = server->no_verify });
@@ -173,7 +174,7 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS,
                      0L); /* It would include the greeting, which servers delay on purpose. */
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_stop);
+    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);
     curl_easy_setopt(e, CURLOPT_USE_SSL, (long)(server->requires_tls ? CURLUSESSL_ALL : CURLUSESSL_TRY));
     if (server->username.n) {
@@ -185,9 +186,9 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     curl_easy_setopt(e, CURLOPT_MAIL_RCPT, to);
     curl_easy_setopt(e, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L); /* the others get it though one is refused */
     curl_easy_setopt(e, CURLOPT_UPLOAD, 1L);
-    curl_easy_setopt(e, CURLOPT_READFUNCTION, give);
+    curl_easy_setopt(e, CURLOPT_READFUNCTION, on_read_text);
     curl_easy_setopt(e, CURLOPT_READDATA, s);
-    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, take_reply);
+    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_reply_line);
     curl_easy_setopt(e, CURLOPT_HEADERDATA, s);
 }
 
@@ -198,15 +199,15 @@ struct attempt {
 };
 
 /* `ways`: of logging in, as CURLOPT_LOGIN_OPTIONS. */
-static void converse(const struct kap_smtp_server *server, struct session *s, const char *ways, struct curl_slist *to,
-                     struct kap_arena *arena, struct attempt *ret)
+static void run_session(const struct kap_smtp_server *server, struct session *s, const char *mechanisms,
+                        struct curl_slist *to, struct kap_arena *arena, struct attempt *ret)
 {
     *ret = (struct attempt){ .code = CURLE_FAILED_INIT };
     CURL *e = curl_easy_init();
     if (!e)
         return;
-    set_up(e, server, s, to, arena);
-    curl_easy_setopt(e, CURLOPT_LOGIN_OPTIONS, ways);
+    set_curl_options(e, server, s, to, arena);
+    curl_easy_setopt(e, CURLOPT_LOGIN_OPTIONS, mechanisms);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, ret->error);
     ret->code = curl_easy_perform(e);
     curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &ret->reply);
@@ -217,20 +218,20 @@ static struct session new_session(const struct kap_smtp_server *server, const st
                                   const struct kap_handler_env *env, int *replies)
 {
     return (struct session){ .env = env,
-                             .has_password = server->username.n > 0,
+                             .has_credentials = server->username.n > 0,
                              .mail = mail,
                              .replies = replies,
-                             .nkept = mail->to.n + 1,
-                             .said = { .max = 400 } };
+                             .nslots = mail->to.n + 1,
+                             .error_reply = { .max = 400 } };
 }
 
 enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
-                               const struct kap_handler_env *env, struct kap_arena *arena,
-                               struct kap_smtp_reply *answer, struct kap_error *err)
+                               const struct kap_handler_env *env, struct kap_arena *arena, struct kap_smtp_reply *reply,
+                               struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     bool is_new_token = false;
-    *answer = (struct kap_smtp_reply){ 0 };
+    *reply = (struct kap_smtp_reply){ 0 };
     if (server->oauth.url.n && kap_smtp_get_token(&server->oauth, &token, &is_new_token, err) != KAP_OK) {
         kap_wrap(err, "smtp");
         return KAP_RETRY;
@@ -242,19 +243,19 @@ enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struc
         to = curl_slist_append(to, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(mail->to.v[i])));
     struct session s = new_session(server, mail, env, replies);
     s.token = token.p;
-    converse(server, &s, s.token ? TOKEN_WAYS : PASSWORD_WAYS, to, arena, &attempt);
-    if (attempt.code == CURLE_LOGIN_DENIED && !s.token && s.offers_login && !s.takes_password) {
-        kap_buf_done(&s.said);
+    run_session(server, &s, s.token ? TOKEN_MECHANISMS : PASSWORD_MECHANISMS, to, arena, &attempt);
+    if (attempt.code == CURLE_LOGIN_DENIED && !s.token && s.offers_login && !s.offers_password) {
+        kap_buf_done(&s.error_reply);
         s = new_session(server, mail, env, replies);
-        converse(server, &s, OTHER_WAYS, to, arena, &attempt);
+        run_session(server, &s, OTHER_MECHANISMS, to, arena, &attempt);
     }
-    answer->reply = attempt.reply;
+    reply->code = attempt.reply;
     if (attempt.code == CURLE_OK)
-        find_deferred(&s, arena, &answer->deferred);
-    const enum kap_verdict verdict = judge(&s, attempt.code, attempt.reply, attempt.error, err);
+        find_deferred(&s, arena, &reply->deferred);
+    const enum kap_verdict verdict = evaluate_session(&s, attempt.code, attempt.reply, attempt.error, err);
     curl_slist_free_all(to);
-    kap_buf_done(&s.said);
-    if (!s.token || !s.takes_token || attempt.code != CURLE_LOGIN_DENIED)
+    kap_buf_done(&s.error_reply);
+    if (!s.token || !s.offers_xoauth2 || attempt.code != CURLE_LOGIN_DENIED)
         return verdict;
     kap_smtp_forget_token();
     return is_new_token ? verdict : KAP_RETRY; /* A token may be revoked before it expires. */

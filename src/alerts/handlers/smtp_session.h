@@ -21,17 +21,17 @@ struct kap_smtp_mail {
 };
 
 struct kap_smtp_reply {
-    long reply; /* the last one, 552: too large */
+    long code; /* the last one, 552: too large */
     /* Those of the recipients to whom the server says "not now" (4yz), while others got the mail; in the arena. */
     struct kap_strings deferred;
 };
 
 enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
-                               const struct kap_handler_env *env, struct kap_arena *arena,
-                               struct kap_smtp_reply *answer, struct kap_error *err);
+                               const struct kap_handler_env *env, struct kap_arena *arena, struct kap_smtp_reply *reply,
+                               struct kap_error *err);
 /* Tries again by itself, for some hours at most, without holding up what comes later. */
 void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail);
 /* Mails that wait are files of this folder from here on. Those that are there already go to the server; NULL: there is none now. */
-void kap_smtp_keep_in(const char *folder, const struct kap_smtp_server *server);
+void kap_smtp_open_spool(const char *folder, const struct kap_smtp_server *server);
 
 #endif

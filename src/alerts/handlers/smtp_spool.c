@@ -40,7 +40,7 @@ void kap_smtp_spool_drop(const struct kap_spooled_mail *m)
 /* --- reading --- */
 
 /* What stands behind the word, if the line begins with it. */
-static bool value_of(struct kap_str line, const char *word, struct kap_str *ret)
+static bool read_after_prefix(struct kap_str line, const char *word, struct kap_str *ret)
 {
     const struct kap_str w = kap_str(word);
     *ret = kap_str_has_prefix(line, w) ? kap_strn(line.p + w.n, line.n - w.n) : KAP_STR("");
@@ -48,7 +48,7 @@ static bool value_of(struct kap_str line, const char *word, struct kap_str *ret)
 }
 
 /* False: it is none of ours. */
-static bool read_mail(struct kap_str text, struct kap_spooled_mail *m, struct kap_arena *arena)
+static bool parse_spool_file(struct kap_str text, struct kap_spooled_mail *m, struct kap_arena *arena)
 {
     const char *end, *last = text.p + text.n;
     struct kap_str value;
@@ -61,10 +61,10 @@ static bool read_mail(struct kap_str text, struct kap_spooled_mail *m, struct ka
         end = memchr(text.p, '\n', text.n);
         const struct kap_str line = kap_strn(text.p, (size_t)(end - text.p));
         text = kap_strn(end + 1, text.n - line.n - 1);
-        if (value_of(line, "to ", &value))
+        if (read_after_prefix(line, "to ", &value))
             m->mail.to.v[m->mail.to.n++] = value;
-        else if (!(value_of(line, "due ", &value) && kap_str_to_i64(value, &m->due_ns)) &&
-                 !(value_of(line, "tried ", &value) && kap_str_to_i64(value, &tried) && tried >= 0))
+        else if (!(read_after_prefix(line, "due ", &value) && kap_str_to_i64(value, &m->due_ns)) &&
+                 !(read_after_prefix(line, "tried ", &value) && kap_str_to_i64(value, &tried) && tried >= 0))
             return false;
     }
     if (m->mail.to.n == 0 || text.n < 2)
@@ -86,7 +86,7 @@ void kap_smtp_spool_each(const char *folder,
         struct kap_spooled_mail m = { .path = kap_arena_printf(arena, "%s/%s", folder, e->d_name) };
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (kap_data_read_file(m.path, MAIL_MAX, &text, NULL) == KAP_OK &&
-            read_mail(kap_arena_str(arena, kap_buf_str(&text)), &m, arena))
+            parse_spool_file(kap_arena_str(arena, kap_buf_str(&text)), &m, arena))
             fn(ctx, &m, arena);
         else
             kap_arena_free(arena);

@@ -11,7 +11,7 @@ static struct {
     uint64_t request; /* Its hash: a change of the configuration needs another token. */
     struct kap_buf token;
     int64_t until_ns; /* monotonic */
-} kept = { .lock = KAP_MUTEX("handlers/smtp_token") };
+} cache = { .lock = KAP_MUTEX("handlers/smtp_token") };
 
 static uint64_t hash_request(const struct kap_oauth_request *r)
 {
@@ -24,27 +24,27 @@ enum kap_status kap_smtp_get_token(const struct kap_oauth_request *request, stru
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     const uint64_t hash = hash_request(request);
-    kap_lock(&kept.lock);
-    if (kept.request == hash && now_ns < kept.until_ns)
-        kap_buf_add(token, kap_buf_str(&kept.token));
-    kap_unlock(&kept.lock);
+    kap_lock(&cache.lock);
+    if (cache.request == hash && now_ns < cache.until_ns)
+        kap_buf_add(token, kap_buf_str(&cache.token));
+    kap_unlock(&cache.lock);
     *ret_is_new = token->n == 0;
     if (token->n)
         return KAP_OK;
     int64_t life_ns;
     KAP_TRY(kap_oauth_fetch_token(request, token, &life_ns, err));
-    kap_lock(&kept.lock);
-    kept.request = hash;
-    kept.until_ns = now_ns + life_ns - MARGIN_NS;
-    kap_buf_reset(&kept.token);
-    kap_buf_add(&kept.token, kap_buf_str(token));
-    kap_unlock(&kept.lock);
+    kap_lock(&cache.lock);
+    cache.request = hash;
+    cache.until_ns = now_ns + life_ns - MARGIN_NS;
+    kap_buf_reset(&cache.token);
+    kap_buf_add(&cache.token, kap_buf_str(token));
+    kap_unlock(&cache.lock);
     return KAP_OK;
 }
 
 void kap_smtp_forget_token(void)
 {
-    kap_lock(&kept.lock);
-    kap_buf_reset(&kept.token);
-    kap_unlock(&kept.lock);
+    kap_lock(&cache.lock);
+    kap_buf_reset(&cache.token);
+    kap_unlock(&cache.lock);
 }

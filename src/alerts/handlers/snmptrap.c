@@ -12,7 +12,7 @@
 
 #include <math.h>
 
-struct datum {
+struct trap_variable {
     struct kap_str oid, type, value; /* type: c i n s t; value: a template */
 };
 
@@ -20,7 +20,7 @@ struct datum {
 
 struct options {
     struct kap_str trap_oid;
-    struct datum *data;
+    struct trap_variable *data;
     size_t ndata;
     struct kap_str version; /* this and v3: "", what the configuration says */
     struct kap_snmpv3 v3;
@@ -33,14 +33,14 @@ struct config {
     struct kap_snmpv3 v3;
 };
 
-static void add_datum(struct options *o, struct kap_arena *arena, struct datum d)
+static void append_variable(struct options *o, struct kap_arena *arena, struct trap_variable d)
 {
-    o->data = KAP_ARENA_ROOM(arena, o->data, o->ndata);
+    o->data = KAP_ARENA_GROW(arena, o->data, o->ndata);
     o->data[o->ndata++] = d;
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_text(&((struct options *)options)->trap_oid, arena, args, nargs, 0, "snmpTrap", err);
 }
@@ -48,16 +48,16 @@ static enum kap_status args(void *options, struct kap_arena *arena, const struct
 static enum kap_status set_data(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                 struct kap_error *err)
 {
-    struct datum d;
+    struct trap_variable d;
     KAP_TRY(kap_arg_text(&d.oid, arena, args, nargs, 0, "data", err));
     KAP_TRY(kap_arg_text(&d.type, arena, args, nargs, 1, "data", err));
     KAP_TRY(kap_arg_text(&d.value, arena, args, nargs, 2, "data", err));
-    add_datum(options, arena, d);
+    append_variable(options, arena, d);
     return KAP_OK;
 }
 
-static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
-                              struct kap_error *err)
+static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                                   struct kap_error *err)
 {
     static const char *const names[] = { "oid", "type", "value", NULL };
     if (strcasecmp(key, "data-list") != 0)
@@ -67,7 +67,7 @@ static enum kap_status option(void *options, struct kap_arena *arena, const char
     for (size_t i = 0; i < json_array_size(value); i++) {
         struct kap_str texts[3];
         KAP_TRY(kap_option_item(key, value, i, names, texts, arena, err));
-        add_datum(options, arena, (struct datum){ texts[0], texts[1], texts[2] });
+        append_variable(options, arena, (struct trap_variable){ texts[0], texts[1], texts[2] });
     }
     return KAP_OK;
 }
@@ -112,15 +112,15 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
     struct config *c = config;
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     c->version = KAP_STR("2c");
     c->addr = KAP_STR("localhost:162");
     c->community = KAP_STR("kapacitor");
@@ -128,23 +128,23 @@ static void config_init(void *config)
 }
 
 /* How to send: the options' word, then the configuration's (NULL: there is none). False: version 2c. */
-static enum kap_status version_of(const struct options *o, const struct config *c, struct kap_snmpv3 *v3, bool *is_v3,
-                                  struct kap_error *err)
+static enum kap_status choose_version(const struct options *o, const struct config *c, struct kap_snmpv3 *v3,
+                                      bool *is_v3, struct kap_error *err)
 {
     static const struct kap_snmpv3 nothing;
     const struct kap_str version = kap_or(o->version, c ? c->version : KAP_STR("2c"));
     *is_v3 = kap_str_is(version, "3");
     if (!*is_v3 && !kap_str_is(version, "2c"))
         return kap_fail(err, KAP_EINVAL, "snmptrap: unknown version \"%.*s\", expected 2c or 3", KAP_STR_ARG(version));
-    const struct kap_snmpv3 *mine = &o->v3, *general = c ? &c->v3 : &nothing;
+    const struct kap_snmpv3 *from_options = &o->v3, *from_config = c ? &c->v3 : &nothing;
     *v3 = (struct kap_snmpv3){
-        .security_name = kap_or(mine->security_name, general->security_name),
-        .auth_protocol = kap_or(mine->auth_protocol, general->auth_protocol),
-        .auth_passphrase = kap_or(mine->auth_passphrase, general->auth_passphrase),
-        .priv_protocol = kap_or(mine->priv_protocol, general->priv_protocol),
-        .priv_passphrase = kap_or(mine->priv_passphrase, general->priv_passphrase),
-        .context_name = kap_or(mine->context_name, general->context_name),
-        .engine_id = kap_or(mine->engine_id, general->engine_id),
+        .security_name = kap_or(from_options->security_name, from_config->security_name),
+        .auth_protocol = kap_or(from_options->auth_protocol, from_config->auth_protocol),
+        .auth_passphrase = kap_or(from_options->auth_passphrase, from_config->auth_passphrase),
+        .priv_protocol = kap_or(from_options->priv_protocol, from_config->priv_protocol),
+        .priv_passphrase = kap_or(from_options->priv_passphrase, from_config->priv_passphrase),
+        .context_name = kap_or(from_options->context_name, from_config->context_name),
+        .engine_id = kap_or(from_options->engine_id, from_config->engine_id),
     };
     /* In a validation without the configuration, the section may have what the handler lacks. */
     return *is_v3 && c ? kap_snmpv3_check(v3, err) : KAP_OK;
@@ -175,7 +175,7 @@ static enum kap_status check_data(const struct options *o, struct kap_error *err
     if (o->trap_oid.n == 0)
         return kap_fail(err, KAP_EINVAL, "you must supply a trap Oid");
     for (size_t i = 0; i < o->ndata; i++) {
-        const struct datum *d = &o->data[i];
+        const struct trap_variable *d = &o->data[i];
         if (d->type.n != 1 || !strchr("cinst", d->type.p[0]))
             return kap_fail(err, KAP_EINVAL, "unsupported data type \"%.*s\" for data entry \"%.*s\"",
                             KAP_STR_ARG(d->type), KAP_STR_ARG(d->oid));
@@ -191,7 +191,7 @@ static enum kap_status check_script(const void *options, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
     oid parsed[MAX_OID_LEN];
@@ -200,7 +200,7 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
     bool is_v3;
     for (size_t i = 0; i < o->ndata; i++)
         KAP_TRY(kap_event_render_check("data", o->data[i].value, err));
-    KAP_TRY(version_of(o, env->nconfigs ? env->config : NULL, &v3, &is_v3, err));
+    KAP_TRY(choose_version(o, env->nconfigs ? env->config : NULL, &v3, &is_v3, err));
     KAP_TRY(check_data(o, err));
     if (!parse_oid(o->trap_oid, parsed, &n))
         return kap_fail(err, KAP_EINVAL, "invalid trap Oid \"%.*s\"", KAP_STR_ARG(o->trap_oid));
@@ -236,7 +236,7 @@ static bool read_number(struct kap_str text, char type, int64_t *ret)
     return true;
 }
 
-static enum kap_status add_variable(netsnmp_pdu *pdu, const struct datum *d, struct kap_str value,
+static enum kap_status add_variable(netsnmp_pdu *pdu, const struct trap_variable *d, struct kap_str value,
                                     struct kap_error *err)
 {
     oid name[MAX_OID_LEN];
@@ -263,8 +263,8 @@ static enum kap_status add_variable(netsnmp_pdu *pdu, const struct datum *d, str
     return KAP_OK;
 }
 
-static enum kap_status fill(netsnmp_pdu *pdu, const struct options *o, const struct kap_handler_env *env,
-                            const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
+static enum kap_status fill_trap(netsnmp_pdu *pdu, const struct options *o, const struct kap_handler_env *env,
+                                 const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
     static const oid up_time[] = { 1, 3, 6, 1, 2, 1, 1, 3, 0 }, trap[] = { 1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0 };
     u_long ticks = 1000;
@@ -275,8 +275,8 @@ static enum kap_status fill(netsnmp_pdu *pdu, const struct options *o, const str
     snmp_pdu_add_variable(pdu, up_time, KAP_COUNT(up_time), ASN_TIMETICKS, &ticks, sizeof ticks);
     snmp_pdu_add_variable(pdu, trap, KAP_COUNT(trap), ASN_OBJECT_ID, value, n * sizeof *value);
     size_t bytes = 0;
-    KAP_AUTO_BUF struct kap_buf said = { 0 };
-    kap_buf_addf(&said, "trap %.*s\n", KAP_STR_ARG(o->trap_oid));
+    KAP_AUTO_BUF struct kap_buf history_text = { 0 };
+    kap_buf_addf(&history_text, "trap %.*s\n", KAP_STR_ARG(o->trap_oid));
     for (size_t i = 0; i < o->ndata; i++) {
         struct kap_str text;
         KAP_TRY(kap_event_render("data", o->data[i].value, ev, env, arena, &text, err));
@@ -285,9 +285,9 @@ static enum kap_status fill(netsnmp_pdu *pdu, const struct options *o, const str
             return kap_fail(err, KAP_ELIMIT, "the trap's data are larger than a UDP datagram, %d bytes",
                             DATAGRAM_BYTES);
         KAP_TRY(add_variable(pdu, &o->data[i], text, err));
-        kap_buf_addf(&said, "%.*s = %.*s\n", KAP_STR_ARG(o->data[i].oid), KAP_STR_ARG(text));
+        kap_buf_addf(&history_text, "%.*s = %.*s\n", KAP_STR_ARG(o->data[i].oid), KAP_STR_ARG(text));
     }
-    kap_say(env, kap_buf_str(&said));
+    kap_record_content(env, kap_buf_str(&history_text));
     return KAP_OK;
 }
 
@@ -299,9 +299,9 @@ static enum kap_status fill_session(netsnmp_session *session, const struct optio
     snmp_sess_init(session);
     session->peername = kap_arena_printf(arena, "%s:%.*s", c->addr.n && *c->addr.p == '[' ? "udp6" : "udp",
                                          KAP_STR_ARG(c->addr));
-    KAP_TRY(version_of(o, c, &v3, &is_v3, err));
+    KAP_TRY(choose_version(o, c, &v3, &is_v3, err));
     if (is_v3)
-        return kap_snmpv3_session(session, &v3, env->server_id, kap_clock_wall(&kap_clock_system), arena, err);
+        return kap_snmpv3_fill_session(session, &v3, env->server_id, kap_clock_wall(&kap_clock_system), arena, err);
     session->version = SNMP_VERSION_2c;
     session->community = (u_char *)kap_arena_strdup(arena, kap_arena_str(arena, c->community).p);
     session->community_len = c->community.n;
@@ -322,7 +322,7 @@ static enum kap_verdict transmit(const struct options *o, const struct config *c
         kap_fail(err, KAP_EIO, "snmptrap: %.*s: %s", KAP_STR_ARG(c->addr), snmp_api_errstring(session.s_snmp_errno));
         return KAP_RETRY;
     }
-    const bool sent = kap_may_leave(env) && snmp_sess_send(handle, pdu) != 0;
+    const bool sent = kap_may_send(env) && snmp_sess_send(handle, pdu) != 0;
     if (!sent) {
         snmp_free_pdu(pdu);
         kap_fail(err, KAP_EIO, "snmptrap: %.*s: the trap could not be sent", KAP_STR_ARG(c->addr));
@@ -339,7 +339,7 @@ static enum kap_status resolve_receiver(struct kap_str *addr, const struct kap_h
     const char *host = kap_cstr(arena, to.name);
     if (!host[strspn(host, "0123456789")]) /* only a port */
         return KAP_OK;
-    const struct kap_lookup lookup = { host, NULL, *addr->p == '[' ? AF_INET6 : AF_INET, 10 * KAP_S, env->ends };
+    const struct kap_lookup lookup = { host, NULL, *addr->p == '[' ? AF_INET6 : AF_INET, 10 * KAP_S, env->is_stopping };
     struct addrinfo *found;
     char number[NI_MAXHOST];
     KAP_TRY(kap_look_up_host(&lookup, arena, &found, err));
@@ -364,7 +364,7 @@ static enum kap_verdict send_trap(const void *options, const struct kap_handler_
     kap_lock(&lock); /* request IDs and the like are the library's globals */
     netsnmp_pdu *pdu = snmp_pdu_create(SNMP_MSG_TRAP2);
     enum kap_verdict verdict = KAP_GIVE_UP;
-    if (fill(pdu, options, env, ev, arena, err) == KAP_OK)
+    if (fill_trap(pdu, options, env, ev, arena, err) == KAP_OK)
         verdict = transmit(options, &c, env, pdu, arena, err);
     else
         snmp_free_pdu(pdu);
@@ -372,13 +372,13 @@ static enum kap_verdict send_trap(const void *options, const struct kap_handler_
     return verdict;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "trap-oid", NULL, "\"1.1.1.1\"" },
     { "data-list", NULL, "[{\"oid\":\"1.1.1.1.2\",\"type\":\"s\",\"value\":\"test snmptrap message\"}]" },
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "addr", "must specify addr" },
     { 0 },
 };
@@ -390,18 +390,18 @@ const struct kap_handler_type kap_handler_snmptrap = {
     .doc = "Sends an SNMP trap for each event.",
     .signature = "(trapOid string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
-    .option = option,
-    .check = check,
+    .option = read_option,
+    .check = check_options,
     .check_script = check_script,
-    .inline_failed = "failed to create SNMP handler",
+    .inline_error_prefix = "failed to create SNMP handler",
     .section = "snmptrap",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
+    .config_needs = required_keys,
+    .tests = test_params,
     .send = send_trap,
 };

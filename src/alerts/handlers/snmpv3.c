@@ -21,7 +21,7 @@ void kap_snmpv3_start(void)
 }
 
 /* Reads pairs of digits, dashes between them are passed over. False: something else is there, or more than `max`. */
-static bool from_hex(struct kap_str s, u_char *ret, size_t *n, size_t max)
+static bool decode_hex(struct kap_str s, u_char *ret, size_t *n, size_t max)
 {
     for (size_t i = 0; i < s.n; i += 2) {
         while (i < s.n && s.p[i] == '-')
@@ -35,7 +35,7 @@ static bool from_hex(struct kap_str s, u_char *ret, size_t *n, size_t max)
 }
 
 /* Of the server's ID, a UUID: enterprise of net-snmp, format 5 (octets), its 16 bytes. */
-static bool engine_id(const struct kap_snmpv3 *v, struct kap_str server_id, u_char *ret, size_t *n)
+static bool make_engine_id(const struct kap_snmpv3 *v, struct kap_str server_id, u_char *ret, size_t *n)
 {
     static const u_char prefix[] = { 0x80, 0x00, 0x1f, 0x88, 0x05 };
     *n = 0;
@@ -43,17 +43,17 @@ static bool engine_id(const struct kap_snmpv3 *v, struct kap_str server_id, u_ch
         struct kap_str s = v->engine_id;
         if (kap_str_has_prefix(s, KAP_STR("0x")))
             s = kap_strn(s.p + 2, s.n - 2);
-        return from_hex(s, ret, n, ENGINE_ID_MAX) && *n >= ENGINE_ID_MIN;
+        return decode_hex(s, ret, n, ENGINE_ID_MAX) && *n >= ENGINE_ID_MIN;
     }
     memcpy(ret, prefix, sizeof prefix);
     *n = sizeof prefix;
-    return from_hex(server_id, ret, n, ENGINE_ID_MAX) && *n > sizeof prefix;
+    return decode_hex(server_id, ret, n, ENGINE_ID_MAX) && *n > sizeof prefix;
 }
 
-static const char *upper(struct kap_str s, const char *unless, char *text, size_t size)
+static const char *to_upper_case(struct kap_str s, const char *fallback, char *text, size_t size)
 {
     if (s.n == 0)
-        return unless;
+        return fallback;
     const size_t n = KAP_MIN(s.n, size - 1);
     for (size_t i = 0; i < n; i++)
         text[i] = (char)(s.p[i] >= 'a' && s.p[i] <= 'z' ? s.p[i] - 32 : s.p[i]);
@@ -61,16 +61,16 @@ static const char *upper(struct kap_str s, const char *unless, char *text, size_
     return text;
 }
 
-static int auth_type(const struct kap_snmpv3 *v)
+static int find_auth_type(const struct kap_snmpv3 *v)
 {
     char text[16];
-    return usm_lookup_auth_type(upper(v->auth_protocol, "SHA", text, sizeof text));
+    return usm_lookup_auth_type(to_upper_case(v->auth_protocol, "SHA", text, sizeof text));
 }
 
-static int priv_type(const struct kap_snmpv3 *v)
+static int find_priv_type(const struct kap_snmpv3 *v)
 {
     char text[16];
-    return usm_lookup_priv_type(upper(v->priv_protocol, "AES", text, sizeof text));
+    return usm_lookup_priv_type(to_upper_case(v->priv_protocol, "AES", text, sizeof text));
 }
 
 static enum kap_status check_passphrase(const char *name, struct kap_str s, struct kap_error *err)
@@ -86,19 +86,19 @@ enum kap_status kap_snmpv3_check(const struct kap_snmpv3 *v, struct kap_error *e
     size_t n;
     if (v->security_name.n == 0 || v->security_name.n > 32)
         return kap_fail(err, KAP_EINVAL, "snmptrap: version 3 needs a security-name of 1 to 32 characters");
-    if (auth_type(v) < 0)
+    if (find_auth_type(v) < 0)
         return kap_fail(err, KAP_EINVAL,
                         "snmptrap: unknown auth-protocol \"%.*s\", expected MD5, SHA, SHA-224, SHA-256, "
                         "SHA-384 or SHA-512",
                         KAP_STR_ARG(v->auth_protocol));
-    if (priv_type(v) < 0)
+    if (find_priv_type(v) < 0)
         return kap_fail(err, KAP_EINVAL, "snmptrap: unknown priv-protocol \"%.*s\", expected DES or AES",
                         KAP_STR_ARG(v->priv_protocol));
     KAP_TRY(check_passphrase("auth-passphrase", v->auth_passphrase, err));
     KAP_TRY(check_passphrase("priv-passphrase", v->priv_passphrase, err));
     if (v->priv_passphrase.n && v->auth_passphrase.n == 0)
         return kap_fail(err, KAP_EINVAL, "snmptrap: a priv-passphrase needs an auth-passphrase as well");
-    if (v->engine_id.n && !engine_id(v, KAP_STR(""), id, &n))
+    if (v->engine_id.n && !make_engine_id(v, KAP_STR(""), id, &n))
         return kap_fail(err, KAP_EINVAL,
                         "snmptrap: engine-id must be %d to %d bytes in hexadecimal digits, not \"%.*s\"", ENGINE_ID_MIN,
                         ENGINE_ID_MAX, KAP_STR_ARG(v->engine_id));
@@ -112,14 +112,14 @@ static enum kap_status set_keys(netsnmp_session *s, const struct kap_snmpv3 *v, 
     if (v->auth_passphrase.n == 0)
         return KAP_OK;
     s->securityLevel = SNMP_SEC_LEVEL_AUTHNOPRIV;
-    s->securityAuthProto = sc_get_auth_oid(auth_type(v), &s->securityAuthProtoLen);
+    s->securityAuthProto = sc_get_auth_oid(find_auth_type(v), &s->securityAuthProtoLen);
     s->securityAuthKeyLen = USM_AUTH_KU_LEN;
     int rc = generate_Ku(s->securityAuthProto, (u_int)s->securityAuthProtoLen,
                          (const u_char *)kap_arena_str(arena, v->auth_passphrase).p, v->auth_passphrase.n,
                          s->securityAuthKey, &s->securityAuthKeyLen);
     if (rc == SNMPERR_SUCCESS && v->priv_passphrase.n) {
         s->securityLevel = SNMP_SEC_LEVEL_AUTHPRIV;
-        s->securityPrivProto = sc_get_priv_oid(priv_type(v), &s->securityPrivProtoLen);
+        s->securityPrivProto = sc_get_priv_oid(find_priv_type(v), &s->securityPrivProtoLen);
         s->securityPrivKeyLen = USM_PRIV_KU_LEN;
         rc = generate_Ku(s->securityAuthProto, (u_int)s->securityAuthProtoLen,
                          (const u_char *)kap_arena_str(arena, v->priv_passphrase).p, v->priv_passphrase.n,
@@ -141,13 +141,13 @@ static void forget_user(netsnmp_session *s)
     usm_free_user(user);
 }
 
-enum kap_status kap_snmpv3_session(netsnmp_session *s, const struct kap_snmpv3 *v, struct kap_str server_id,
-                                   int64_t wall_ns, struct kap_arena *arena, struct kap_error *err)
+enum kap_status kap_snmpv3_fill_session(netsnmp_session *s, const struct kap_snmpv3 *v, struct kap_str server_id,
+                                        int64_t wall_ns, struct kap_arena *arena, struct kap_error *err)
 {
     KAP_TRY(kap_snmpv3_check(v, err));
     u_char *id = kap_arena_alloc(arena, ENGINE_ID_MAX);
     size_t n;
-    if (!engine_id(v, server_id, id, &n))
+    if (!make_engine_id(v, server_id, id, &n))
         return kap_fail(err, KAP_EINVAL, "snmptrap: the server's ID makes no engine-id: set one");
     s->version = SNMP_VERSION_3;
     s->securityModel = SNMP_SEC_MODEL_USM;

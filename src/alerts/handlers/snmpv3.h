@@ -27,7 +27,7 @@ void kap_snmpv3_start(void);
 enum kap_status kap_snmpv3_check(const struct kap_snmpv3 *v, struct kap_error *err);
 /* Fills the session; strings in it live in the arena. `wall_ns` is the time of the engine: it must not go back while a
  * receiver remembers it. */
-enum kap_status kap_snmpv3_session(netsnmp_session *s, const struct kap_snmpv3 *v, struct kap_str server_id,
-                                   int64_t wall_ns, struct kap_arena *arena, struct kap_error *err);
+enum kap_status kap_snmpv3_fill_session(netsnmp_session *s, const struct kap_snmpv3 *v, struct kap_str server_id,
+                                        int64_t wall_ns, struct kap_arena *arena, struct kap_error *err);
 
 #endif

@@ -23,13 +23,13 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct config *c = env->config;
     const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, SIZE_MAX, arena).whole;
@@ -38,16 +38,16 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_json_member_str(j, "authorName", c->author_name);
     kap_json_member_str(j, "text", kap_with_plain_link(env, ev, message, SIZE_MAX, arena));
     kap_json_member_str(j, "title", ev->id);
-    return kap_body_post(&body, arena, c->url, ret);
+    return kap_body_make_request(&body, arena, c->url, ret);
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "title", ".id", "\"testTitle\"" },
     { "text", ".message", "\"test talk text\"" },
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },
 };
@@ -62,10 +62,10 @@ const struct kap_handler_type kap_handler_talk = {
     .props = props,
     .section = "talk",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .gone = "Talk has ended; only a server of your own with its API will get the alerts",
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .discontinued_warning = "Talk has ended; only a server of your own with its API will get the alerts",
 };

@@ -7,25 +7,25 @@ struct options {
     struct kap_str address;
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
     ((struct options *)options)->address = KAP_STR("");
 }
 
-static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                            struct kap_error *err)
+static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
 {
     return kap_arg_text(&((struct options *)options)->address, arena, args, nargs, 0, "tcp", err);
 }
 
-static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     /* The reference ends each document with two line feeds; readers of lines may count on it. */
     const struct kap_str body = kap_str(kap_arena_printf(arena, "%s\n", kap_event_body(ev, arena).p));
     const struct kap_tcp_call call = { env, ((const struct options *)options)->address, body, 10 * KAP_S, 0 };
-    switch (kap_tcp_ask(&call, NULL, err)) {
+    switch (kap_tcp_exchange(&call, NULL, err)) {
     case KAP_OK: return KAP_SENT;
     case KAP_EINVAL: return KAP_GIVE_UP;
     default: return KAP_RETRY;
@@ -43,10 +43,10 @@ const struct kap_handler_type kap_handler_tcp = {
     .doc = "Sends each event as JSON over a TCP connection of its own.",
     .signature = "(address string)",
     .options_size = sizeof(struct options),
-    .init = init,
-    .args = args,
+    .init = init_options,
+    .args = read_args,
     .props = props,
     .options_shown = "alert.TCPHandlerConfig",
-    .send = send,
+    .send = send_event,
     .sends_event = true,
 };

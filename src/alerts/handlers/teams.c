@@ -33,14 +33,14 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
 }
 
 /* Webhooks of workflows, which take the place of the connectors' ones (*.webhook.office.com). */
@@ -52,19 +52,19 @@ static bool is_workflow(struct kap_str url)
 /* Of Office 365 connectors. */
 static const char *precheck(const void *options, const void *config)
 {
-    static const char *const ended[] = { ".webhook.office.com/", "//outlook.office.com/webhook",
-                                         "//outlook.office365.com/webhook" };
+    static const char *const connector_urls[] = { ".webhook.office.com/", "//outlook.office.com/webhook",
+                                                  "//outlook.office365.com/webhook" };
     const struct kap_str url = options ? ((const struct options *)options)->channel_url
                                        : ((const struct config *)config)->channel_url;
-    for (size_t i = 0; i < KAP_COUNT(ended); i++)
-        if (url.n && memmem(url.p, url.n, ended[i], strlen(ended[i])))
+    for (size_t i = 0; i < KAP_COUNT(connector_urls); i++)
+        if (url.n && memmem(url.p, url.n, connector_urls[i], strlen(connector_urls[i])))
             return "Microsoft ended the connectors of Teams in May 2026: what is sent to this channel-url does not "
                    "arrive. "
                    "A workflow of the channel has an address that works";
     return NULL;
 }
 
-static void write_block(struct kap_json *j, struct kap_str text, const char *weight)
+static void write_text_block(struct kap_json *j, struct kap_str text, const char *weight)
 {
     kap_json_object(j);
     kap_json_member_str(j, "type", KAP_STR("TextBlock"));
@@ -74,7 +74,7 @@ static void write_block(struct kap_json *j, struct kap_str text, const char *wei
     kap_json_object_end(j);
 }
 
-static void write_buttons(struct kap_json *j, const struct kap_links *links)
+static void write_adaptive_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
         return;
@@ -106,16 +106,16 @@ static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct
     kap_json_member_str(j, "version", KAP_STR("1.2"));
     kap_json_key(j, "body");
     kap_json_array(j);
-    write_block(j, title, "Bolder");
-    write_block(j, text, "Default");
+    write_text_block(j, title, "Bolder");
+    write_text_block(j, text, "Default");
     kap_json_array_end(j);
-    write_buttons(j, links);
+    write_adaptive_buttons(j, links);
     kap_json_object_end(j);
     kap_json_object_end(j);
     kap_json_array_end(j);
 }
 
-static void write_old_buttons(struct kap_json *j, const struct kap_links *links)
+static void write_message_card_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
         return;
@@ -147,15 +147,15 @@ static void write_message_card(struct kap_json *j, struct kap_str title, struct 
     kap_json_member_str(j, "title", title);
     kap_json_member_str(j, "text", text);
     kap_json_member_str(j, "summary", kap_str(kap_arena_printf(arena, "%.*s...", KAP_STR_ARG(summary))));
-    write_old_buttons(j, links);
+    write_message_card_buttons(j, links);
 }
 
 /* Cards have Markdown, older ones HTML as well. */
-static const struct kap_markup_escape marks[] = {
+static const struct kap_markup_escape escapes[] = {
     KAP_MARKDOWN_MARKS, { "<a", "<\xe2\x80\x8b" }, { "<img", "<\xe2\x80\x8b" }, { 0 }
 };
 
-static enum kap_status build_with(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+static enum kap_status build_card(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                   struct kap_str title, struct kap_str text, struct kap_arena *arena,
                                   struct kap_http_out *ret)
 {
@@ -169,42 +169,43 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
         write_adaptive_card(j, title, text, &links);
     else
         write_message_card(j, title, text, &links, arena);
-    KAP_TRY(kap_body_post(&body, arena, url, ret));
+    KAP_TRY(kap_body_make_request(&body, arena, url, ret));
     ret->body.n--; /* the stock server sends no line feed here */
     return KAP_OK;
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
-    const struct kap_chat_text made = kap_chat_text_make(env, ev, KAP_STYLE_CARD, marks, CARD_BYTES, arena);
-    const struct kap_str about = kap_event_text(ev, kap_or(ev->id, ev->topic), marks, arena);
-    const char *by_id = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
-    const struct kap_str title = kap_or(made.title, kap_str(by_id)), whole = kap_or(made.body, made.whole);
+    const struct kap_chat_text chat_text = kap_chat_text_make(env, ev, KAP_STYLE_CARD, escapes, CARD_BYTES, arena);
+    const struct kap_str about = kap_event_escape_text(ev, kap_or(ev->id, ev->topic), escapes, arena);
+    const char *default_title = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
+    const struct kap_str title = kap_or(chat_text.title, kap_str(default_title)),
+                         whole = kap_or(chat_text.body, chat_text.whole);
     struct kap_str text = whole;
-    KAP_TRY(build_with(options, env, ev, title, text, arena, ret));
+    KAP_TRY(build_card(options, env, ev, title, text, arena, ret));
     while (ret->body.n > CARD_BYTES && text.n > 100) { /* quotes and the like take more bytes in the request */
         text = kap_cut_bytes(whole, KAP_MIN(text.n / 2, (size_t)CARD_BYTES), arena);
-        KAP_TRY(build_with(options, env, ev, title, text, arena, ret));
+        KAP_TRY(build_card(options, env, ev, title, text, arena, ret));
     }
     return KAP_OK;
 }
 
 /* Connectors say in a 200 what went wrong behind them. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, NULL, "HTTP error 429", KAP_RETRY, 5 },
     { 200, NULL, "HTTP error 5", KAP_RETRY },
     { 200, NULL, "delivery failed", KAP_GIVE_UP },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "channel_url", "channel-url", NULL },   { "alert_topic", ".topic", "\"test kapacitor alert topic\"" },
     { "alert_id", ".id", "\"foo/bar/bat\"" }, { "message", ".message", "\"test teams message\"" },
     { "level", ".level", "\"CRITICAL\"" },    { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "channel-url", "must specify Teams channel webhook URL" },
     { 0 },
 };
@@ -216,17 +217,17 @@ const struct kap_handler_type kap_handler_teams = {
     .doc = "Posts the message of each event to a Microsoft Teams channel.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "teams",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
     .precheck = precheck,
-    .wants_text = true,
-    .rules = rules,
+    .requires_message = true,
+    .rules = response_rules,
     .error_member = "error.message",
 };

@@ -44,18 +44,18 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://api.telegram.org/bot");
 }
 
-static bool is_mode(struct kap_str mode)
+static bool is_valid_parse_mode(struct kap_str mode)
 {
     static const char *const modes[] = { "", "markdown", "markdownv2", "html" };
     size_t i = 0;
@@ -64,13 +64,13 @@ static bool is_mode(struct kap_str mode)
     return i < KAP_COUNT(modes);
 }
 
-static enum kap_markup markup_of(struct kap_str mode)
+static enum kap_markup get_markup(struct kap_str mode)
 {
     return kap_str_is_nocase(mode, "html") ? KAP_HTML : KAP_MARKDOWN;
 }
 
-static const struct kap_markup_escape markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
-static const struct kap_markup_escape html_marks[] = { { "<", "&lt;" }, { 0 } };
+static const struct kap_markup_escape markdown_escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_markup_escape html_escapes[] = { { "<", "&lt;" }, { 0 } };
 
 /* The alert and its answers in one row, other members below. */
 static void write_buttons(struct kap_json *j, const struct kap_links *links)
@@ -83,7 +83,7 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_array(j);
     kap_json_array(j);
     for (size_t i = 0; i < links->n; i++) {
-        if (i == 1 + links->nanswers) {
+        if (i == 1 + links->nactions) {
             kap_json_array_end(j);
             kap_json_array(j);
         }
@@ -97,19 +97,19 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_object_end(j);
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
     const struct kap_str mode = kap_or(o->parse_mode, c->parse_mode);
     const struct kap_str thread = kap_or(o->thread_id, c->thread_id);
-    const enum kap_markup markup = markup_of(mode);
-    if (!is_mode(mode))
+    const enum kap_markup markup = get_markup(mode);
+    if (!is_valid_parse_mode(mode))
         return kap_fail(err, KAP_EINVAL, "parseMode %.*s is not valid, please use 'Markdown' or 'HTML'",
                         KAP_STR_ARG(mode));
-    const struct kap_markup_escape *marks = !mode.n ? NULL : markup == KAP_HTML ? html_marks : markdown_marks;
-    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, marks, TEXT_CHARS, arena);
+    const struct kap_markup_escape *escapes = !mode.n ? NULL : markup == KAP_HTML ? html_escapes : markdown_escapes;
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, escapes, TEXT_CHARS, arena);
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
@@ -127,21 +127,21 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
                         text.is_report ? kap_cut(text.whole, TEXT_CHARS, arena)
                                        : kap_cut_markup(text.whole, TEXT_CHARS, markup, arena));
     const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(c->url), KAP_STR_ARG(c->token));
-    return kap_body_post(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
+    return kap_body_make_request(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
 }
 
-static struct kap_str url_of_button(const json_t *row, size_t i)
+static struct kap_str get_button_url(const json_t *row, size_t i)
 {
     return kap_str(json_string_value(json_object_get(json_array_get(row, i), "url")));
 }
 
 /* The page that answers the alert is the link of the first answer without its action. Without answers it is the alert's page. */
-static struct kap_str link_of(const json_t *body)
+static struct kap_str find_main_link(const json_t *body)
 {
     const json_t *row = json_array_get(json_object_get(json_object_get(body, "reply_markup"), "inline_keyboard"), 0);
-    const struct kap_str answer = url_of_button(row, 1);
-    const char *action = answer.n ? memrchr(answer.p, '?', answer.n) : NULL;
-    return action ? kap_strn(answer.p, (size_t)(action - answer.p)) : url_of_button(row, 0);
+    const struct kap_str action_link = get_button_url(row, 1);
+    const char *query = action_link.n ? memrchr(action_link.p, '?', action_link.n) : NULL;
+    return query ? kap_strn(action_link.p, (size_t)(query - action_link.p)) : get_button_url(row, 0);
 }
 
 /* The URL itself is shown, so that it can be copied. In Markdown it is code, which needs no escapes, and so is also right when the
@@ -164,16 +164,17 @@ static void add_link(struct kap_buf *out, struct kap_str url, struct kap_str mod
 
 /* Telegram refuses buttons with hosts like "kapacitor" or "localhost": https://github.com/rubenlagus/TelegramBots/issues/302. In the
  * text the address can be copied at least. */
-static bool link_in_text(json_t *body, struct kap_arena *arena)
+static bool move_link_into_text(json_t *body, struct kap_arena *arena)
 {
-    const struct kap_str url = link_of(body), mode = kap_str(json_string_value(json_object_get(body, "parse_mode")));
+    const struct kap_str url = find_main_link(body),
+                         mode = kap_str(json_string_value(json_object_get(body, "parse_mode")));
     struct kap_str text = kap_str(json_string_value(json_object_get(body, "text")));
     KAP_AUTO_BUF struct kap_buf link = { 0 };
     if (url.n == 0)
         return false;
     add_link(&link, url, mode);
     if (link.n <= TEXT_CHARS / 2) {
-        text = kap_cut_markup(text, TEXT_CHARS - link.n, markup_of(mode), arena);
+        text = kap_cut_markup(text, TEXT_CHARS - link.n, get_markup(mode), arena);
         json_object_set_new(body, "text", json_sprintf("%.*s%s", KAP_STR_ARG(text), link.p));
     }
     return json_object_del(body, "reply_markup") == 0;
@@ -181,31 +182,31 @@ static bool link_in_text(json_t *body, struct kap_arena *arena)
 
 /* https://docs.aiogram.dev/en/v3.29.0/api/types/response_parameters.html: a group that became a supergroup has another ID. A host called
  * web_1 is no Markdown: the text goes out as it is. What was meant for a topic that is gone or closed goes to the group. */
-static bool amend(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+static bool amend_request(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
 {
-    json_t *said = json_loadb(answer.p, answer.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
-    const json_t *moved = json_object_get(json_object_get(said, "parameters"), "migrate_to_chat_id");
-    const char *why = json_string_value(json_object_get(said, "description"));
+    json_t *parsed = json_loadb(response.p, response.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
+    const json_t *new_chat_id = json_object_get(json_object_get(parsed, "parameters"), "migrate_to_chat_id");
+    const char *why = json_string_value(json_object_get(parsed, "description"));
     bool changed = false;
-    if (status / 100 == 4 && json_is_integer(moved)) {
+    if (status / 100 == 4 && json_is_integer(new_chat_id)) {
         char id[32];
-        snprintf(id, sizeof id, "%lld", (long long)json_integer_value(moved));
+        snprintf(id, sizeof id, "%lld", (long long)json_integer_value(new_chat_id));
         changed = json_object_set_new(body, "chat_id", json_string(id)) == 0;
     } else if (status / 100 == 4 && why && strcasestr(why, "can't parse")) {
         changed = json_object_del(body, "parse_mode") == 0;
     } else if (status / 100 == 4 && why && (strstr(why, "BUTTON_URL") || strcasestr(why, "button URL"))) {
-        changed = link_in_text(body, arena);
+        changed = move_link_into_text(body, arena);
     } else if (status / 100 == 4 && why && (strcasestr(why, "thread not found") || strstr(why, "TOPIC_"))) {
         changed = json_object_del(body, "message_thread_id") == 0;
     }
     if (changed)
         kap_body_replace(out, body, arena);
-    json_decref(said);
+    json_decref(parsed);
     json_decref(body);
     return changed;
 }
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "chat-id", NULL, NULL },
     { "parse-mode", NULL, NULL },
     { "message", ".message", "\"test telegram message\"" },
@@ -214,7 +215,7 @@ static const struct kap_handler_test tests[] = {
     { 0 },
 };
 
-static const struct kap_handler_need needs[] = {
+static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { "token", "must specify token" },
     { 0 },
@@ -227,17 +228,17 @@ const struct kap_handler_type kap_handler_telegram = {
     .doc = "Posts the message of each event to a Telegram chat.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "telegram",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .config_needs = needs,
-    .tests = tests,
-    .build = build,
-    .wants_text = true,
+    .config_needs = required_keys,
+    .tests = test_params,
+    .build = build_request,
+    .requires_message = true,
     .error_member = "description",
     .pause_member = "parameters.retry_after",
-    .amend = amend,
+    .amend = amend_request,
 };

@@ -59,15 +59,15 @@ struct kap_str kap_event_body(const struct kap_event *ev, struct kap_arena *aren
     return kap_arena_str(arena, kap_buf_str(&b));
 }
 
-const char **kap_json_headers(struct kap_arena *arena, const char *more)
+const char **kap_json_headers(struct kap_arena *arena, const char *extra)
 {
     const char **v = KAP_ARENA_ARRAY(arena, const char *, 3);
     v[0] = "Content-Type: application/json";
-    v[1] = more;
+    v[1] = extra;
     return v;
 }
 
-void kap_props_empty(void *object, const struct kap_prop *props)
+void kap_props_init_strings(void *object, const struct kap_prop *props)
 {
     for (; props->kind != KAP_PROP_END; props++)
         if (props->kind == KAP_PROP_STRING)
@@ -100,7 +100,8 @@ struct kap_json *kap_body_begin(struct kap_body *b)
     return &b->j;
 }
 
-enum kap_status kap_body_post(struct kap_body *b, struct kap_arena *arena, struct kap_str url, struct kap_http_out *ret)
+enum kap_status kap_body_make_request(struct kap_body *b, struct kap_arena *arena, struct kap_str url,
+                                      struct kap_http_out *ret)
 {
     kap_json_object_end(&b->j);
     kap_buf_addc(&b->text, '\n');
@@ -165,7 +166,7 @@ struct kap_pair *kap_pairs_set(struct kap_pairs *p, struct kap_arena *arena, str
         value.s = kap_arena_str(arena, value.s);
     const size_t at = kap_names_add(&p->keys, arena, key);
     if (at == p->n) {
-        p->v = KAP_ARENA_ROOM(arena, p->v, p->n);
+        p->v = KAP_ARENA_GROW(arena, p->v, p->n);
         p->n++;
     }
     p->v[at] = (struct kap_pair){ .key = p->keys.v[at], .value = value };
@@ -173,15 +174,16 @@ struct kap_pair *kap_pairs_set(struct kap_pairs *p, struct kap_arena *arena, str
 }
 
 static enum kap_status add_pair(struct kap_pairs *p, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                                bool text, struct kap_error *err)
+                                bool is_text_only, struct kap_error *err)
 {
     if (nargs != 2 || args[0].kind != KAP_ARG_VALUE || args[0].value.type != KAP_STRING)
         return kap_fail(err, KAP_EINVAL, "expects a key and a value");
     const enum kap_type type = args[1].kind == KAP_ARG_VALUE ? args[1].value.type : KAP_MISSING;
-    const bool fits = type == KAP_STRING || (!text && (type == KAP_INT || type == KAP_FLOAT || type == KAP_BOOL));
-    if (!fits)
+    const bool is_valid_type = type == KAP_STRING ||
+                               (!is_text_only && (type == KAP_INT || type == KAP_FLOAT || type == KAP_BOOL));
+    if (!is_valid_type)
         return kap_fail(err, KAP_EINVAL, "the value of '%.*s' must be a string%s", KAP_STR_ARG(args[0].value.s),
-                        text ? "" : ", number or boolean");
+                        is_text_only ? "" : ", number or boolean");
     kap_pairs_set(p, arena, args[0].value.s, args[1].value);
     return KAP_OK;
 }
@@ -198,7 +200,7 @@ enum kap_status kap_pairs_add_text(void *pairs, struct kap_arena *arena, const s
     return add_pair(pairs, arena, args, nargs, true, err);
 }
 
-static struct kap_value value_of(const json_t *v, struct kap_arena *arena, bool *is_json)
+static struct kap_value convert_json_value(const json_t *v, struct kap_arena *arena, bool *is_json)
 {
     *is_json = false;
     if (json_is_integer(v))
@@ -216,12 +218,12 @@ static struct kap_value value_of(const json_t *v, struct kap_arena *arena, bool 
     return value;
 }
 
-enum kap_status kap_pairs_option(struct kap_pairs *pairs, struct kap_arena *arena, const json_t *object)
+enum kap_status kap_pairs_add_object(struct kap_pairs *pairs, struct kap_arena *arena, const json_t *object)
 {
     void *it = json_object_iter((json_t *)(uintptr_t)object);
     for (; it; it = json_object_iter_next((json_t *)(uintptr_t)object, it)) {
         bool is_json;
-        const struct kap_value value = value_of(json_object_iter_value(it), arena, &is_json);
+        const struct kap_value value = convert_json_value(json_object_iter_value(it), arena, &is_json);
         kap_pairs_set(pairs, arena, kap_str(json_object_iter_key(it)), value)->is_json = is_json;
     }
     return KAP_OK;

@@ -19,7 +19,7 @@ enum kap_status kap_templates_check(const void *options, const struct kap_prop *
 /* The event's JSON and a newline, as json.Encoder writes it. */
 struct kap_str kap_event_body(const struct kap_event *ev, struct kap_arena *arena);
 /* Ends with NULL: Content-Type, and one more unless it is NULL. */
-const char **kap_json_headers(struct kap_arena *arena, const char *more);
+const char **kap_json_headers(struct kap_arena *arena, const char *extra);
 static inline const char *kap_cstr(struct kap_arena *arena, struct kap_str s)
 {
     return kap_arena_str(arena, s).p;
@@ -42,7 +42,7 @@ struct kap_rendering {
 enum kap_status kap_render_member(const struct kap_rendering *r, const char *key, struct kap_str text, size_t max);
 
 /* Makes every string of an object that its table names "" (never NULL). */
-void kap_props_empty(void *object, const struct kap_prop *props);
+void kap_props_init_strings(void *object, const struct kap_prop *props);
 void kap_json_texts(struct kap_json *j, const char *key, struct kap_strings s);
 /* The event's data as a JSON text. */
 struct kap_str kap_event_data_text(const struct kap_event *ev, struct kap_arena *arena);
@@ -50,14 +50,14 @@ struct kap_str kap_event_data_text(const struct kap_event *ev, struct kap_arena 
  *     KAP_AUTO_BODY struct kap_body b;
  *     struct kap_json *j = kap_body_begin(&b);
  *     .. the object's members ..
- *     return kap_body_post(&b, arena, url, ret); */
+ *     return kap_body_make_request(&b, arena, url, ret); */
 struct kap_body {
     struct kap_buf text;
     struct kap_json j;
 };
 struct kap_json *kap_body_begin(struct kap_body *b);
-enum kap_status kap_body_post(struct kap_body *b, struct kap_arena *arena, struct kap_str url,
-                              struct kap_http_out *ret);
+enum kap_status kap_body_make_request(struct kap_body *b, struct kap_arena *arena, struct kap_str url,
+                                      struct kap_http_out *ret);
 void kap_cleanup_body(struct kap_body *b);
 /* For kap_handler_type.amend: the body that is to go out again. */
 void kap_body_replace(struct kap_http_out *out, const struct json_t *tree, struct kap_arena *arena);
@@ -130,7 +130,7 @@ enum kap_status kap_pairs_add(void *pairs, struct kap_arena *arena, const struct
 enum kap_status kap_pairs_add_text(void *pairs, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                    struct kap_error *err);
 /* For kap_handler_type.option: an object whose values may be of any kind, lists and objects too. */
-enum kap_status kap_pairs_option(struct kap_pairs *pairs, struct kap_arena *arena, const struct json_t *object);
+enum kap_status kap_pairs_add_object(struct kap_pairs *pairs, struct kap_arena *arena, const struct json_t *object);
 #define KAP_TEMPLATE_PAIRS(member, tick, opt, text) \
     { \
         .kind = KAP_PROP_CALL, .is_template = true, .name = (tick), .option = (opt), \

@@ -26,19 +26,19 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
-    kap_props_empty(config, config_props);
+    kap_props_init_strings(config, config_props);
     ((struct config *)config)->url = KAP_STR("https://alert.victorops.com/integrations/generic/20131114/alert");
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -61,15 +61,15 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     if (links.n) /* an annotation of the incident */
         kap_json_member_str(j, "vo_annotate.u.Kapacitor", links.page);
     const struct kap_str url = kap_url_join(arena, c->url, c->api_key);
-    return kap_body_post(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
+    return kap_body_make_request(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
 }
 
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, "result", "failure", KAP_GIVE_UP },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "routingKey", "routing-key", NULL },
     { "messageType", ".level", "\"CRITICAL\"" },
     { "message", ".message", "\"test victorops message\"" },
@@ -84,14 +84,14 @@ const struct kap_handler_type kap_handler_victorops = {
     .doc = "Opens and resolves incidents of VictorOps (Splunk On-Call).",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
     .section = "victorops",
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
-    .rules = rules,
+    .tests = test_params,
+    .build = build_request,
+    .rules = response_rules,
     .error_member = "message,messages",
 };

@@ -9,24 +9,28 @@
 #include <openssl/evp.h>
 #include <strings.h>
 
-enum { HEAD_MAX = 16384, MASK = 4, PAYLOAD_MAX = 125 /* of control frames, and of the shortest form */ };
+enum {
+    HEADER_MAX_BYTES = 16384,
+    MASK_BYTES = 4,
+    SHORT_PAYLOAD_MAX = 125 /* of control frames, and of the shortest form */
+};
 enum { CONTINUATION = 0, BINARY = 2, CLOSE = 8, PING = 9, FINAL = 0x80, MASKED = 0x80 };
 
 /* --- frames --- */
 
-static enum kap_status send_frame(struct kap_websocket *ws, int kind, struct kap_str data, struct kap_error *err)
+static enum kap_status send_frame(struct kap_websocket *ws, int opcode, struct kap_str data, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf frame = { 0 };
-    unsigned char mask[MASK];
-    kap_buf_addc(&frame, (char)(FINAL | kind));
-    const int bytes = data.n <= PAYLOAD_MAX ? 0 : data.n <= UINT16_MAX ? 2 : 8;
-    kap_buf_addc(&frame, (char)(MASKED | (bytes == 0 ? (int)data.n : bytes == 2 ? 126 : 127)));
-    for (int i = bytes - 1; i >= 0; i--)
+    unsigned char mask[MASK_BYTES];
+    kap_buf_addc(&frame, (char)(FINAL | opcode));
+    const int length_bytes = data.n <= SHORT_PAYLOAD_MAX ? 0 : data.n <= UINT16_MAX ? 2 : 8;
+    kap_buf_addc(&frame, (char)(MASKED | (length_bytes == 0 ? (int)data.n : length_bytes == 2 ? 126 : 127)));
+    for (int i = length_bytes - 1; i >= 0; i--)
         kap_buf_addc(&frame, (char)((uint64_t)data.n >> 8 * i));
     kap_random_system(mask, sizeof mask);
     kap_buf_addn(&frame, mask, sizeof mask);
     for (size_t i = 0; i < data.n; i++)
-        kap_buf_addc(&frame, (char)((unsigned char)data.p[i] ^ mask[i % MASK]));
+        kap_buf_addc(&frame, (char)((unsigned char)data.p[i] ^ mask[i % MASK_BYTES]));
     return kap_channel_write(ws->channel, kap_buf_str(&frame), err);
 }
 
@@ -47,25 +51,25 @@ static enum kap_status read_length(struct kap_websocket *ws, unsigned char first
 }
 
 /* Up to the next one with data. */
-static enum kap_status next_frame(struct kap_websocket *ws, struct kap_error *err)
+static enum kap_status await_data_frame(struct kap_websocket *ws, struct kap_error *err)
 {
     unsigned char head[2];
-    char payload[PAYLOAD_MAX];
-    while (ws->left == 0) {
+    char payload[SHORT_PAYLOAD_MAX];
+    while (ws->frame_bytes_left == 0) {
         uint64_t n;
         KAP_TRY(kap_channel_read(ws->channel, head, sizeof head, err));
-        const int kind = head[0] & 15;
+        const int opcode = head[0] & 15;
         KAP_TRY(read_length(ws, head[1] & 127, &n, err));
-        if (kind == CLOSE)
+        if (opcode == CLOSE)
             return kap_fail(err, KAP_EIO, "the server closed the connection");
-        if (head[1] & MASKED || (kind > BINARY && n > PAYLOAD_MAX))
+        if (head[1] & MASKED || (opcode > BINARY && n > SHORT_PAYLOAD_MAX))
             return kap_fail(err, KAP_EIO, "the server does not support WebSocket");
-        if (kind <= BINARY) {
-            ws->left = n;
+        if (opcode <= BINARY) {
+            ws->frame_bytes_left = n;
             continue;
         }
         KAP_TRY(kap_channel_read(ws->channel, payload, n, err));
-        if (kind == PING)
+        if (opcode == PING)
             KAP_TRY(send_frame(ws, PING + 1, kap_strn(payload, n), err));
     }
     return KAP_OK;
@@ -74,10 +78,10 @@ static enum kap_status next_frame(struct kap_websocket *ws, struct kap_error *er
 enum kap_status kap_websocket_read(struct kap_websocket *ws, void *to, size_t n, struct kap_error *err)
 {
     for (char *at = to; n;) {
-        KAP_TRY(next_frame(ws, err));
-        const size_t part = KAP_MIN(n, ws->left);
+        KAP_TRY(await_data_frame(ws, err));
+        const size_t part = KAP_MIN(n, ws->frame_bytes_left);
         KAP_TRY(kap_channel_read(ws->channel, at, part, err));
-        ws->left -= part;
+        ws->frame_bytes_left -= part;
         at += part;
         n -= part;
     }
@@ -86,11 +90,11 @@ enum kap_status kap_websocket_read(struct kap_websocket *ws, void *to, size_t n,
 
 /* --- the beginning: an HTTP request that becomes one --- */
 
-static enum kap_status read_head(struct kap_websocket *ws, struct kap_buf *head, struct kap_error *err)
+static enum kap_status read_http_header(struct kap_websocket *ws, struct kap_buf *head, struct kap_error *err)
 {
     while (!kap_str_has_suffix(kap_buf_str(head), KAP_STR("\r\n\r\n"))) {
         char c;
-        if (head->n >= HEAD_MAX)
+        if (head->n >= HEADER_MAX_BYTES)
             return kap_fail(err, KAP_EIO, "the server does not support WebSocket");
         KAP_TRY(kap_channel_read(ws->channel, &c, 1, err));
         kap_buf_addc(head, c);
@@ -99,36 +103,36 @@ static enum kap_status read_head(struct kap_websocket *ws, struct kap_buf *head,
 }
 
 /* The server has understood what was asked: it answers with a hash of the key. */
-static bool accepts(struct kap_str head, struct kap_str key)
+static bool is_upgrade_accepted(struct kap_str head, struct kap_str key)
 {
-    KAP_AUTO_BUF struct kap_buf text = { 0 }, want = { 0 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, expected = { 0 };
     unsigned char hash[EVP_MAX_MD_SIZE];
     unsigned n = 0;
     kap_buf_addf(&text, "%.*s258EAFA5-E914-47DA-95CA-C5AB0DC85B11", KAP_STR_ARG(key));
     if (EVP_Digest(text.p, text.n, hash, &n, EVP_sha1(), NULL) != 1)
         return false;
-    kap_buf_adds(&want, "\r\nSec-WebSocket-Accept: ");
-    kap_base64(&want, kap_strn((char *)hash, n));
-    kap_buf_adds(&want, "\r\n");
+    kap_buf_adds(&expected, "\r\nSec-WebSocket-Accept: ");
+    kap_base64(&expected, kap_strn((char *)hash, n));
+    kap_buf_adds(&expected, "\r\n");
     const char *at = strcasestr(head.p, "\r\nSec-WebSocket-Accept:"); /* its value counts in the right case */
-    return at && strstr(at, strchr(want.p, ' ') + 1);
+    return at && strstr(at, strchr(expected.p, ' ') + 1);
 }
 
 enum kap_status kap_websocket_begin(struct kap_websocket *ws, const char *host, struct kap_str path,
                                     const char *protocol, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf ask = { 0 }, key = { 0 }, head = { 0 };
+    KAP_AUTO_BUF struct kap_buf request = { 0 }, key = { 0 }, head = { 0 };
     char nonce[16];
     kap_random_system(nonce, sizeof nonce);
     kap_base64(&key, kap_strn(nonce, sizeof nonce));
-    kap_buf_addf(&ask,
+    kap_buf_addf(&request,
                  "GET %.*s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
                  "User-Agent: " KAP_USER_AGENT "\r\n"
                  "Sec-WebSocket-Key: %s\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
                  KAP_STR_ARG(path), host, key.p, protocol);
-    KAP_TRY(kap_channel_write(ws->channel, kap_buf_str(&ask), err));
-    KAP_TRY(read_head(ws, &head, err));
-    if (accepts(kap_buf_str(&head), kap_buf_str(&key)))
+    KAP_TRY(kap_channel_write(ws->channel, kap_buf_str(&request), err));
+    KAP_TRY(read_http_header(ws, &head, err));
+    if (is_upgrade_accepted(kap_buf_str(&head), kap_buf_str(&key)))
         return KAP_OK;
     return kap_fail(err, KAP_EIO, "the server does not accept WebSocket: %.*s", (int)strcspn(head.p, "\r\n"), head.p);
 }

@@ -7,7 +7,7 @@
 
 struct kap_websocket {
     struct kap_channel *channel;
-    uint64_t left; /* unread bytes of the present frame */
+    uint64_t frame_bytes_left; /* unread bytes of the present frame */
 };
 
 /* The opening handshake. `host` is "host:port", `protocol` the subprotocol: "mqtt". */

@@ -19,8 +19,8 @@ struct config {
     struct kap_value severities[KAP_LEVEL_CRITICAL + 1];
 };
 
-static enum kap_status config_severity(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
-                                       struct kap_error *err)
+static enum kap_status set_severity(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                    struct kap_error *err)
 {
     struct config *c = config;
     enum kap_level level;
@@ -69,21 +69,21 @@ static const struct kap_prop config_props[] = {
     KAP_CONFIG(STRING, collector, "collector", "Collector."),
     { .kind = KAP_PROP_CALL,
       .option = "severity-map",
-      .set = config_severity,
+      .set = set_severity,
       .doc = "Severity for each level: { OK = \"Clear\", CRITICAL = \"Critical\" }." },
     KAP_CONFIG_GLOBAL,
     KAP_PROPS_END,
 };
 
-static void init(void *options)
+static void init_options(void *options)
 {
-    kap_props_empty(options, props);
+    kap_props_init_strings(options, props);
 }
 
-static void config_init(void *config)
+static void init_config(void *config)
 {
     struct config *c = config;
-    kap_props_empty(c, config_props);
+    kap_props_init_strings(c, config_props);
     c->url = KAP_STR("https://tenant.zenoss.io:8080/zport/dmd/evconsole_router");
     c->action = KAP_STR("EventsRouter");
     c->method = KAP_STR("add_event");
@@ -96,7 +96,7 @@ static void config_init(void *config)
     c->severities[KAP_LEVEL_CRITICAL] = kap_value_s(KAP_STR("Critical"));
 }
 
-static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     return kap_templates_check(options, props, err);
 }
@@ -126,8 +126,8 @@ static enum kap_status write_event(const struct kap_rendering *r, const struct o
     return KAP_OK;
 }
 
-static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct options *o = options;
     const struct config *c = env->config;
@@ -142,7 +142,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_json_array_end(j);
     kap_json_member_str(j, "type", kap_or(o->type, c->type));
     kap_json_member_i64(j, "tid", o->tid ? o->tid : c->tid);
-    KAP_TRY(kap_body_post(&body, arena, kap_or(o->url, c->url), ret));
+    KAP_TRY(kap_body_make_request(&body, arena, kap_or(o->url, c->url), ret));
     const struct kap_str username = kap_or(o->username, c->username), password = kap_or(o->password, c->password);
     if (username.n && password.n) {
         ret->username = username.p;
@@ -152,13 +152,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
 }
 
 /* The router answers 200 to what it refuses. */
-static const struct kap_http_rule rules[] = {
+static const struct kap_http_rule response_rules[] = {
     { 200, "result.success", "false", KAP_GIVE_UP },
     { 200, "type", "exception", KAP_GIVE_UP },
     { 0 },
 };
 
-static const struct kap_handler_test tests[] = {
+static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"1001\"" },
     { "level", ".level", "\"CRITICAL\"" },
     { "message", ".message", "\"test zenoss message\"" },
@@ -183,16 +183,16 @@ const struct kap_handler_type kap_handler_zenoss = {
     .doc = "Sends each event to Zenoss.",
     .signature = "()",
     .options_size = sizeof(struct options),
-    .init = init,
+    .init = init_options,
     .props = props,
-    .check = check,
+    .check = check_options,
     .section = "zenoss",
     .url_gets_secrets = true,
     .config_size = sizeof(struct config),
-    .config_init = config_init,
+    .config_init = init_config,
     .config_props = config_props,
-    .tests = tests,
-    .build = build,
-    .rules = rules,
+    .tests = test_params,
+    .build = build_request,
+    .rules = response_rules,
     .error_member = "result.msg,message",
 };

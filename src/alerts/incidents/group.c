@@ -8,7 +8,8 @@
 
 /* --- traits --- */
 
-static struct trait *trait_of(struct kap_incidents *x, char kind, struct kap_str a, struct kap_str b, struct kap_str c)
+static struct trait *intern_trait(struct kap_incidents *x, char kind, struct kap_str a, struct kap_str b,
+                                  struct kap_str c)
 {
     kap_buf_reset(&x->key);
     kap_buf_addc(&x->key, kind);
@@ -44,40 +45,40 @@ static void trait_unref(struct kap_incidents *x, struct trait *t)
     kap_free(t);
 }
 
-static void set_traits(struct kap_incidents *x, struct problem *p)
+static void set_traits(struct kap_incidents *x, struct episode *p)
 {
     if (p->host)
         return;
-    const struct kap_str none = KAP_STR(""), task = kap_sym_str(problem_rule(&p->shown));
-    p->host = trait_of(x, 'h', p->shown.host, none, none);
-    p->pair = trait_of(x, 'p', task, p->shown.host, none);
-    p->task = trait_of(x, 't', task, none, none);
-    p->places = p->shown.nplaces ? kap_calloc(p->shown.nplaces, sizeof *p->places) : NULL;
-    for (size_t i = 0; i < p->shown.nplaces; i++) {
-        const struct kap_location *place = &p->shown.places[i];
-        p->places[i].task = trait_of(x, 'T', task, place->tag, place->value);
-        p->places[i].any = trait_of(x, 'a', place->tag, place->value, none);
+    const struct kap_str none = KAP_STR(""), task = kap_sym_str(get_episode_rule(&p->info));
+    p->host = intern_trait(x, 'h', p->info.host, none, none);
+    p->task_host = intern_trait(x, 'p', task, p->info.host, none);
+    p->task = intern_trait(x, 't', task, none, none);
+    p->locations = p->info.nlocations ? kap_calloc(p->info.nlocations, sizeof *p->locations) : NULL;
+    for (size_t i = 0; i < p->info.nlocations; i++) {
+        const struct kap_location *location = &p->info.locations[i];
+        p->locations[i].task = intern_trait(x, 'T', task, location->tag, location->value);
+        p->locations[i].any = intern_trait(x, 'a', location->tag, location->value, none);
     }
 }
 
-void incidents_drop_traits(struct kap_incidents *x, struct problem *p)
+void incidents_drop_traits(struct kap_incidents *x, struct episode *p)
 {
     trait_unref(x, p->host);
-    trait_unref(x, p->pair);
+    trait_unref(x, p->task_host);
     trait_unref(x, p->task);
-    for (size_t i = 0; i < p->shown.nplaces && p->places; i++) {
-        trait_unref(x, p->places[i].task);
-        trait_unref(x, p->places[i].any);
+    for (size_t i = 0; i < p->info.nlocations && p->locations; i++) {
+        trait_unref(x, p->locations[i].task);
+        trait_unref(x, p->locations[i].any);
     }
-    kap_free(KAP_STEAL(p->places));
-    p->host = p->pair = p->task = NULL;
+    kap_free(KAP_STEAL(p->locations));
+    p->host = p->task_host = p->task = NULL;
 }
 
-static struct trait *current(const struct kap_incidents *x, struct trait *t)
+static struct trait *refresh_trait(const struct kap_incidents *x, struct trait *t)
 {
-    if (t->turn != x->turn) {
-        t->turn = x->turn;
-        t->recent = t->nuses = 0;
+    if (t->pass != x->pass) {
+        t->pass = x->pass;
+        t->recent_hosts = t->nuses = 0;
         t->latest = NULL;
     }
     return t;
@@ -85,47 +86,47 @@ static struct trait *current(const struct kap_incidents *x, struct trait *t)
 
 /* --- how many hosts have had a problem of late --- */
 
-static void count_host(const struct kap_incidents *x, const struct problem *p, uint32_t by)
+static void count_host(const struct kap_incidents *x, const struct episode *p, uint32_t delta)
 {
-    current(x, p->task)->recent += by;
-    for (size_t i = 0; i < p->shown.nplaces; i++)
-        current(x, p->places[i].task)->recent += by;
+    refresh_trait(x, p->task)->recent_hosts += delta;
+    for (size_t i = 0; i < p->info.nlocations; i++)
+        refresh_trait(x, p->locations[i].task)->recent_hosts += delta;
 }
 
-static void enter(const struct kap_incidents *x, const struct problem *p)
+static void enter_window(const struct kap_incidents *x, const struct episode *p)
 {
-    struct trait *pair = current(x, p->pair);
-    if (pair->latest)
-        count_host(x, pair->latest, UINT32_MAX); /* a host counts once */
-    pair->latest = p;
+    struct trait *task_host = refresh_trait(x, p->task_host);
+    if (task_host->latest)
+        count_host(x, task_host->latest, UINT32_MAX); /* a host counts once */
+    task_host->latest = p;
     count_host(x, p, 1);
 }
 
-static void leave(const struct kap_incidents *x, const struct problem *p)
+static void leave_window(const struct kap_incidents *x, const struct episode *p)
 {
-    struct trait *pair = current(x, p->pair);
-    if (pair->latest != p)
+    struct trait *task_host = refresh_trait(x, p->task_host);
+    if (task_host->latest != p)
         return;
     count_host(x, p, UINT32_MAX);
-    pair->latest = NULL;
+    task_host->latest = NULL;
 }
 
 /* --- incidents --- */
 
-static struct incident *whole(struct incident *i)
+static struct incident *find_root(struct incident *i)
 {
-    while (i->into) {
-        if (i->into->into)
-            i->into = i->into->into;
-        i = i->into;
+    while (i->merged_into) {
+        if (i->merged_into->merged_into)
+            i->merged_into = i->merged_into->merged_into;
+        i = i->merged_into;
     }
     return i;
 }
 
-static void use(const struct kap_incidents *x, struct trait *t, struct incident *i, int64_t at_ns)
+static void add_trait_use(const struct kap_incidents *x, struct trait *t, struct incident *i, int64_t at_ns)
 {
-    current(x, t);
-    if (t->nuses && whole(t->uses[t->nuses - 1].of) == i) {
+    refresh_trait(x, t);
+    if (t->nuses && find_root(t->uses[t->nuses - 1].incident) == i) {
         t->uses[t->nuses - 1] = (struct trait_use){ i, at_ns };
         return;
     }
@@ -134,54 +135,55 @@ static void use(const struct kap_incidents *x, struct trait *t, struct incident 
 }
 
 /* The incidents that a problem belongs to become one: the oldest. It keeps the place of the oldest one that has any. */
-struct joining {
+struct merge {
     int64_t at_ns;
-    struct incident *all;
-    const struct trait *place;
-    size_t place_order;
+    struct incident *incident;
+    const struct trait *location;
+    size_t location_order;
 };
 
-static void join(struct joining *j, struct incident *i)
+static void merge_incident(struct merge *m, struct incident *i)
 {
-    if (i->place && (!j->place || i->order < j->place_order)) {
-        j->place = i->place;
-        j->place_order = i->order;
+    if (i->location && (!m->location || i->order < m->location_order)) {
+        m->location = i->location;
+        m->location_order = i->order;
     }
-    if (!j->all || j->all == i) {
-        j->all = i;
+    if (!m->incident || m->incident == i) {
+        m->incident = i;
         return;
     }
-    struct incident *older = i->order < j->all->order ? i : j->all, *newer = older == i ? j->all : i;
-    newer->into = older;
+    struct incident *older = i->order < m->incident->order ? i : m->incident, *newer = older == i ? m->incident : i;
+    newer->merged_into = older;
     older->last_ns = KAP_MAX(older->last_ns, newer->last_ns);
-    older->back_ns = KAP_MAX(older->back_ns, newer->back_ns);
-    j->all = older;
+    older->reopened_ns = KAP_MAX(older->reopened_ns, newer->reopened_ns);
+    m->incident = older;
 }
 
 /* Joins all incidents with the trait that had a problem of late; `place`: only those at that place. */
-static void join_all(const struct kap_incidents *x, struct joining *j, struct trait *t, const struct trait *place)
+static void merge_by_trait(const struct kap_incidents *x, struct merge *m, struct trait *t,
+                           const struct trait *location)
 {
-    current(x, t);
+    refresh_trait(x, t);
     for (uint32_t i = 0; i < t->nuses; i++) {
-        struct incident *of = whole(t->uses[i].of);
-        if (j->at_ns - of->last_ns <= INCIDENT_WINDOW_NS && t->uses[i].at_ns >= of->back_ns &&
-            (!place || of->place == place))
-            join(j, of);
+        struct incident *incident = find_root(t->uses[i].incident);
+        if (m->at_ns - incident->last_ns <= INCIDENT_WINDOW_NS && t->uses[i].at_ns >= incident->reopened_ns &&
+            (!location || incident->location == location))
+            merge_incident(m, incident);
     }
     t->nuses = 0; /* what was not joined is never joined by this trait, and the caller adds the rest */
 }
 
 /* The places of the problem, the smallest one first; the number nplaces stands for all hosts of the task. */
-static size_t sort_places(const struct kap_incident_alert *p, size_t ret[KAP_PROBLEM_PLACES + 1])
+static size_t sort_locations(const struct kap_incident_alert *p, size_t ret[KAP_LOCATIONS_MAX + 1])
 {
     size_t n = 0;
-    for (size_t i = 0; i < p->nplaces; i++) {
+    for (size_t i = 0; i < p->nlocations; i++) {
         size_t at = n++;
-        for (; at > 0 && p->places[ret[at - 1]].hosts > p->places[i].hosts; at--)
+        for (; at > 0 && p->locations[ret[at - 1]].hosts > p->locations[i].hosts; at--)
             ret[at] = ret[at - 1];
         ret[at] = i;
     }
-    ret[n++] = p->nplaces;
+    ret[n++] = p->nlocations;
     return n;
 }
 
@@ -193,21 +195,21 @@ static bool is_half(uint32_t part, uint32_t hosts)
 /* The place that is affected: at least half of its hosts have had the problem of late, and at least three. A larger place
  * is taken instead if at least half of its other hosts have it as well. False: there is none. That a place is affected
  * says nothing about a host in a part of it where hardly any other has the problem. */
-static bool find_place(const struct kap_incidents *x, const struct problem *p, size_t *ret)
+static bool find_affected_location(const struct kap_incidents *x, const struct episode *p, size_t *ret)
 {
-    size_t order[KAP_PROBLEM_PLACES + 1];
+    size_t order[KAP_LOCATIONS_MAX + 1];
     uint32_t best = 0, best_recent = 0;
-    if (p->shown.hosts == 0)
+    if (p->info.hosts == 0)
         return false;
-    const size_t n = sort_places(&p->shown, order);
+    const size_t n = sort_locations(&p->info, order);
     for (size_t i = 0; i < n; i++) {
-        const bool is_all = order[i] == p->shown.nplaces;
-        const uint32_t hosts = is_all ? p->shown.hosts : p->shown.places[order[i]].hosts,
-                       recent = current(x, is_all ? p->task : p->places[order[i]].task)->recent;
+        const bool is_all = order[i] == p->info.nlocations;
+        const uint32_t hosts = is_all ? p->info.hosts : p->info.locations[order[i]].hosts,
+                       recent = refresh_trait(x, is_all ? p->task : p->locations[order[i]].task)->recent_hosts;
         if (best == 0 && 4 * (uint64_t)recent < hosts)
             return false;
         if (best ? hosts <= best || recent <= best_recent || !is_half(recent - best_recent, hosts - best)
-                 : recent < INCIDENT_HOSTS || !is_half(recent, hosts))
+                 : recent < INCIDENT_MIN_HOSTS || !is_half(recent, hosts))
             continue;
         best = hosts;
         best_recent = recent;
@@ -217,16 +219,16 @@ static bool find_place(const struct kap_incidents *x, const struct problem *p, s
 }
 
 /* The incident that the alert continues, as it has come back. */
-static struct incident *find_before(const struct problem *p)
+static struct incident *find_continued_incident(const struct episode *p)
 {
-    const struct problem *before = p->earlier;
-    if (!before || p->shown.begun_ns - before->shown.begun_ns > INCIDENT_RETURN_NS)
+    const struct episode *before = p->earlier;
+    if (!before || p->info.begun_ns - before->info.begun_ns > INCIDENT_RETURN_NS)
         return NULL;
-    struct incident *i = whole(before->incident);
-    return i->place ? NULL : i;
+    struct incident *i = find_root(before->incident);
+    return i->location ? NULL : i;
 }
 
-static struct incident *begin(struct kap_incidents *x, size_t order)
+static struct incident *add_incident(struct kap_incidents *x, size_t order)
 {
     struct incident *i = KAP_NEW(struct incident);
     i->order = order;
@@ -235,38 +237,38 @@ static struct incident *begin(struct kap_incidents *x, size_t order)
     return i;
 }
 
-static void add(struct kap_incidents *x, size_t order)
+static void assign_episode(struct kap_incidents *x, size_t order)
 {
-    struct problem *p = x->v[order];
-    struct joining j = { .at_ns = p->shown.begun_ns };
-    size_t where = 0;
-    const bool has_place = find_place(x, p, &where);
-    struct incident *before = find_before(p);
-    join_all(x, &j, p->host, NULL);
-    const struct trait *place = NULL;
-    if (has_place && where == p->shown.nplaces) {
-        place = p->task;
-        join_all(x, &j, p->task, NULL);
-    } else if (has_place) {
-        place = p->places[where].any;
-        join_all(x, &j, p->places[where].task, NULL);
-        join_all(x, &j, p->places[where].any, place);
+    struct episode *p = x->episodes[order];
+    struct merge m = { .at_ns = p->info.begun_ns };
+    size_t location_index = 0;
+    const bool has_location = find_affected_location(x, p, &location_index);
+    struct incident *continued = find_continued_incident(p);
+    merge_by_trait(x, &m, p->host, NULL);
+    const struct trait *location = NULL;
+    if (has_location && location_index == p->info.nlocations) {
+        location = p->task;
+        merge_by_trait(x, &m, p->task, NULL);
+    } else if (has_location) {
+        location = p->locations[location_index].any;
+        merge_by_trait(x, &m, p->locations[location_index].task, NULL);
+        merge_by_trait(x, &m, p->locations[location_index].any, location);
     }
-    if (before) {
-        before = whole(before);
-        if (j.at_ns - before->last_ns > INCIDENT_WINDOW_NS)
-            before->back_ns = j.at_ns;
-        join(&j, before);
+    if (continued) {
+        continued = find_root(continued);
+        if (m.at_ns - continued->last_ns > INCIDENT_WINDOW_NS)
+            continued->reopened_ns = m.at_ns;
+        merge_incident(&m, continued);
     }
-    struct incident *i = p->incident = j.all ? j.all : begin(x, order);
-    i->place = place ? place : j.place;
-    i->last_ns = j.at_ns;
-    use(x, p->host, i, j.at_ns);
-    use(x, p->task, i, j.at_ns);
-    for (size_t k = 0; k < p->shown.nplaces; k++)
-        use(x, p->places[k].task, i, j.at_ns);
-    if (i->place)
-        use(x, (struct trait *)(uintptr_t)i->place, i, j.at_ns);
+    struct incident *i = p->incident = m.incident ? m.incident : add_incident(x, order);
+    i->location = location ? location : m.location;
+    i->last_ns = m.at_ns;
+    add_trait_use(x, p->host, i, m.at_ns);
+    add_trait_use(x, p->task, i, m.at_ns);
+    for (size_t k = 0; k < p->info.nlocations; k++)
+        add_trait_use(x, p->locations[k].task, i, m.at_ns);
+    if (i->location)
+        add_trait_use(x, (struct trait *)(uintptr_t)i->location, i, m.at_ns);
 }
 
 /* --- all of them --- */
@@ -277,27 +279,28 @@ void incidents_forget_from(struct kap_incidents *x, size_t order)
         kap_free(x->incidents[--x->nincidents]);
 }
 
-static void link_problems(struct kap_incidents *x, size_t from, size_t first_incident)
+static void link_episodes(struct kap_incidents *x, size_t from, size_t first_incident)
 {
     for (size_t i = from; i < x->n; i++) {
-        struct problem *p = x->v[i];
-        struct incident *of = p->incident = whole(p->incident);
-        if (of->last)
-            of->last->shown.next = &p->shown;
+        struct episode *p = x->episodes[i];
+        struct incident *incident = p->incident = find_root(p->incident);
+        if (incident->last)
+            incident->last->info.next = &p->info;
         else
-            of->shown.first = &p->shown;
-        of->last = p;
-        p->shown.next = NULL;
+            incident->info.first = &p->info;
+        incident->last = p;
+        p->info.next = NULL;
     }
     size_t n = first_incident;
     for (size_t i = first_incident; i < x->nincidents; i++) {
-        struct incident *of = x->incidents[i];
-        if (of->into) {
-            kap_free(of);
+        struct incident *incident = x->incidents[i];
+        if (incident->merged_into) {
+            kap_free(incident);
             continue;
         }
-        snprintf(of->shown.id, sizeof of->shown.id, "%016llx", (unsigned long long)x->v[of->order]->number);
-        x->incidents[n++] = of;
+        snprintf(incident->info.id, sizeof incident->info.id, "%016llx",
+                 (unsigned long long)x->episodes[incident->order]->number);
+        x->incidents[n++] = incident;
     }
     x->nincidents = n;
 }
@@ -305,22 +308,22 @@ static void link_problems(struct kap_incidents *x, size_t from, size_t first_inc
 /* After an hour without a new problem no later one belongs to an earlier incident. So grouping can begin there. */
 void incidents_group(struct kap_incidents *x)
 {
-    size_t from = x->grouped;
+    size_t from = x->ngrouped;
     if (from == x->n)
         return;
-    while (from > 0 && x->v[from]->shown.begun_ns - x->v[from - 1]->shown.begun_ns <= INCIDENT_RETURN_NS)
+    while (from > 0 && x->episodes[from]->info.begun_ns - x->episodes[from - 1]->info.begun_ns <= INCIDENT_RETURN_NS)
         from--;
     incidents_forget_from(x, from);
     const size_t first_incident = x->nincidents;
-    x->turn++;
-    for (size_t i = from, old = from; i < x->n; i++) {
-        while (x->v[i]->shown.begun_ns - x->v[old]->shown.begun_ns > INCIDENT_WINDOW_NS)
-            leave(x, x->v[old++]);
-        set_traits(x, x->v[i]);
-        enter(x, x->v[i]);
-        add(x, i);
+    x->pass++;
+    for (size_t i = from, oldest = from; i < x->n; i++) {
+        while (x->episodes[i]->info.begun_ns - x->episodes[oldest]->info.begun_ns > INCIDENT_WINDOW_NS)
+            leave_window(x, x->episodes[oldest++]);
+        set_traits(x, x->episodes[i]);
+        enter_window(x, x->episodes[i]);
+        assign_episode(x, i);
     }
-    link_problems(x, from, first_incident);
-    x->grouped = x->n;
+    link_episodes(x, from, first_incident);
+    x->ngrouped = x->n;
     x->is_counted = false;
 }

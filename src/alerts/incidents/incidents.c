@@ -7,26 +7,33 @@
 #include <stdlib.h>
 
 /* LOOK_BACK: problems of one alert that are searched. */
-enum { ENDED_MAX = 20000, LOOK_BACK = 1000, VERSION = 1, LEVEL_MASK = 3, IS_PLACED = 1 << 2, IS_ACKNOWLEDGED = 1 << 3 };
+enum {
+    ENDED_MAX = 20000,
+    LOOK_BACK = 1000,
+    VERSION = 1,
+    LEVEL_MASK = 3,
+    IS_LOCATED = 1 << 2,
+    IS_ACKNOWLEDGED = 1 << 3
+};
 
 /* --- the place of a problem in the list --- */
 
-static bool is_before(const struct problem *a, const struct problem *b)
+static bool is_before(const struct episode *a, const struct episode *b)
 {
-    return a->shown.begun_ns != b->shown.begun_ns ? a->shown.begun_ns < b->shown.begun_ns : a->number < b->number;
+    return a->info.begun_ns != b->info.begun_ns ? a->info.begun_ns < b->info.begun_ns : a->number < b->number;
 }
 
 /* The number of sorted problems that are before it. Most are among the latest ones, so the search starts at the end. */
-static size_t order_of(const struct kap_incidents *x, const struct problem *p)
+static size_t find_order(const struct kap_incidents *x, const struct episode *p)
 {
-    const size_t n = x->sorted;
+    const size_t n = x->nsorted;
     size_t high = n, back = 1;
-    for (; back <= n && !is_before(x->v[n - back], p); back *= 8)
+    for (; back <= n && !is_before(x->episodes[n - back], p); back *= 8)
         high = n - back;
     size_t low = back <= n ? n - back + 1 : 0;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
-        if (is_before(x->v[middle], p))
+        if (is_before(x->episodes[middle], p))
             low = middle + 1;
         else
             high = middle;
@@ -34,115 +41,116 @@ static size_t order_of(const struct kap_incidents *x, const struct problem *p)
     return low;
 }
 
-struct newcomer { /* has the key of its problem, so that sorting does not wait for memory */
+struct sort_item { /* has the key of its problem, so that sorting does not wait for memory */
     int64_t begun_ns;
     uint64_t number;
-    struct problem *p;
+    struct episode *p;
 };
 
-static int by_beginning(const void *a, const void *b)
+static int compare_beginnings(const void *a, const void *b)
 {
-    const struct newcomer *x = a, *y = b;
+    const struct sort_item *x = a, *y = b;
     if (x->begun_ns != y->begun_ns)
         return x->begun_ns < y->begun_ns ? -1 : 1;
     return (x->number > y->number) - (x->number < y->number);
 }
 
 /* New problems are sorted in when the order is needed. In a storm that is once for thousands of them. */
-static void sort(struct kap_incidents *x)
+static void sort_episodes(struct kap_incidents *x)
 {
-    size_t left = x->n - x->sorted, from = x->sorted;
+    size_t left = x->n - x->nsorted, from = x->nsorted;
     if (left == 0)
         return;
-    KAP_AUTO_FREE struct newcomer *all = KAP_ARRAY(struct newcomer, left);
+    KAP_AUTO_FREE struct sort_item *all = KAP_ARRAY(struct sort_item, left);
     for (size_t i = 0; i < left; i++)
-        all[i] = (struct newcomer){ x->v[from + i]->shown.begun_ns, x->v[from + i]->number, x->v[from + i] };
-    qsort(all, left, sizeof *all, by_beginning);
+        all[i] = (struct sort_item){ x->episodes[from + i]->info.begun_ns, x->episodes[from + i]->number,
+                                     x->episodes[from + i] };
+    qsort(all, left, sizeof *all, compare_beginnings);
     while (left > 0) {
-        const struct newcomer *last = &all[left - 1];
-        const struct problem *p = from ? x->v[from - 1] : NULL;
-        if (p && by_beginning(&(struct newcomer){ p->shown.begun_ns, p->number }, last) >= 0) {
+        const struct sort_item *last = &all[left - 1];
+        const struct episode *p = from ? x->episodes[from - 1] : NULL;
+        if (p && compare_beginnings(&(struct sort_item){ p->info.begun_ns, p->number }, last) >= 0) {
             from--;
-            x->v[from + left] = x->v[from];
+            x->episodes[from + left] = x->episodes[from];
         } else {
             left--;
-            x->v[from + left] = last->p;
+            x->episodes[from + left] = last->p;
         }
     }
-    x->sorted = x->n;
-    x->grouped = KAP_MIN(x->grouped, from);
+    x->nsorted = x->n;
+    x->ngrouped = KAP_MIN(x->ngrouped, from);
 }
 
-static void group_again(struct kap_incidents *x, const struct problem *p)
+static void invalidate_grouping(struct kap_incidents *x, const struct episode *p)
 {
-    if (x->grouped && !is_before(x->v[x->grouped - 1], p))
-        x->grouped = order_of(x, p);
+    if (x->ngrouped && !is_before(x->episodes[x->ngrouped - 1], p))
+        x->ngrouped = find_order(x, p);
 }
 
 /* --- alerts --- */
 
-struct alert { /* what identifies one */
+struct alert_key { /* what identifies one */
     const struct kap_sym *topic, *task, *node;
     struct kap_str id;
 };
 
 /* Without a task the node does not count: the `aggregate` handlers of several topics may report one alert in turn. */
-static bool is_of(const struct problem *p, const struct alert *a)
+static bool is_episode_of(const struct episode *p, const struct alert_key *a)
 {
-    return p->shown.task == a->task && (a->task->n ? p->shown.node == a->node : p->shown.topic == a->topic) &&
-           kap_str_eq(p->shown.id, a->id);
+    return p->info.task == a->task && (a->task->n ? p->info.node == a->node : p->info.topic == a->topic) &&
+           kap_str_eq(p->info.id, a->id);
 }
 
-static uint64_t hash_of(const struct kap_sym *task, struct kap_str id)
+static uint64_t hash_alert(const struct kap_sym *task, struct kap_str id)
 {
     return task->hash << 1 ^ kap_str_hash(id);
 }
 
 /* Its latest problem. */
-static struct problem *latest_of(const struct kap_incidents *x, const struct alert *a, uint64_t hash)
+static struct episode *find_latest(const struct kap_incidents *x, const struct alert_key *a, uint64_t hash)
 {
-    struct problem *p;
+    struct episode *p;
     for (size_t at = 0; (p = kap_table_match(&x->alerts, hash, &at));)
-        if (is_of(p, a))
+        if (is_episode_of(p, a))
             return p;
     return NULL;
 }
 
-static struct problem *find(const struct kap_incidents *x, const struct alert *a, int64_t begun_ns)
+static struct episode *find_episode(const struct kap_incidents *x, const struct alert_key *a, int64_t begun_ns)
 {
-    struct problem *p = latest_of(x, a, hash_of(a->task, a->id));
-    while (p && p->shown.begun_ns > begun_ns)
+    struct episode *p = find_latest(x, a, hash_alert(a->task, a->id));
+    while (p && p->info.begun_ns > begun_ns)
         p = p->earlier;
-    return p && p->shown.begun_ns == begun_ns ? p : NULL;
+    return p && p->info.begun_ns == begun_ns ? p : NULL;
 }
 
-static uint64_t row_hash(const struct kap_sym *topic, struct kap_str id, int64_t begun_ns)
+static uint64_t hash_row(const struct kap_sym *topic, struct kap_str id, int64_t begun_ns)
 {
-    return hash_of(topic, id) ^ kap_str_hash(kap_strn((const char *)&begun_ns, sizeof begun_ns));
+    return hash_alert(topic, id) ^ kap_str_hash(kap_strn((const char *)&begun_ns, sizeof begun_ns));
 }
 
-static struct problem *find_in_topic(const struct kap_incidents *x, const struct kap_sym *topic, struct kap_str id,
+static struct episode *find_in_topic(const struct kap_incidents *x, const struct kap_sym *topic, struct kap_str id,
                                      int64_t begun_ns)
 {
-    const uint64_t hash = row_hash(topic, id, begun_ns);
-    struct problem *p;
+    const uint64_t hash = hash_row(topic, id, begun_ns);
+    struct episode *p;
     for (size_t at = 0; (p = kap_table_match(&x->by_row, hash, &at));)
-        if (p->shown.topic == topic && p->shown.begun_ns == begun_ns && kap_str_eq(p->shown.id, id))
+        if (p->info.topic == topic && p->info.begun_ns == begun_ns && kap_str_eq(p->info.id, id))
             return p;
     return NULL;
 }
 
 /* The problem began under another task or node, in a topic that the alert has or had. */
-static struct problem *find_in_topics(const struct kap_incidents *x, const struct kap_listed_alert *a)
+static struct episode *find_in_topics(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
-    struct problem *p = a->former_topic ? find_in_topic(x, a->former_topic, a->id, a->open_ns) : NULL;
+    struct episode *p = a->former_topic ? find_in_topic(x, a->former_topic, a->id, a->open_ns) : NULL;
     for (size_t i = 0; i < a->ntopics && !p; i++)
         p = find_in_topic(x, a->topics[i], a->id, a->open_ns);
     return p;
 }
 
 /* Equal on all members. */
-static uint64_t number_of(const struct alert *a, int64_t begun_ns)
+static uint64_t make_episode_number(const struct alert_key *a, int64_t begun_ns)
 {
     const uint64_t parts[] = { (a->task->n ? a->task : a->topic)->hash, (a->task->n ? a->node : kap_sym_empty)->hash,
                                kap_str_hash(a->id), (uint64_t)begun_ns };
@@ -151,9 +159,9 @@ static uint64_t number_of(const struct alert *a, int64_t begun_ns)
 
 /* --- removing old ones --- */
 
-static void unlink_problem(struct kap_incidents *x, struct problem *p)
+static void unlink_episode(struct kap_incidents *x, struct episode *p)
 {
-    const uint64_t hash = hash_of(p->shown.task, p->shown.id);
+    const uint64_t hash = hash_alert(p->info.task, p->info.id);
     if (p->later)
         p->later->earlier = p->earlier;
     else
@@ -164,78 +172,78 @@ static void unlink_problem(struct kap_incidents *x, struct problem *p)
         kap_table_add(&x->alerts, hash, p->earlier);
 }
 
-static void free_problem(struct kap_incidents *x, struct problem *p)
+static void free_episode(struct kap_incidents *x, struct episode *p)
 {
-    x->nunplaced -= !p->is_placed;
+    x->nunlocated -= !p->is_located;
     incidents_drop_traits(x, p);
-    kap_free(p->ack);
-    kap_free(p->where);
+    kap_free(p->ack_memory);
+    kap_free(p->location_memory);
     kap_small_free(p);
 }
 
 /* Removes the oldest ended ones, an eighth at a time. */
-static void make_room(struct kap_incidents *x)
+static void trim_episodes(struct kap_incidents *x)
 {
     size_t kept = 0, i = 0;
     if (x->nended <= ENDED_MAX)
         return;
     incidents_forget_from(x, 0);
-    sort(x);
-    x->grouped = 0;
+    sort_episodes(x);
+    x->ngrouped = 0;
     x->is_counted = false;
     for (; i < x->n && x->nended > ENDED_MAX - ENDED_MAX / 8; i++) {
-        struct problem *p = x->v[i];
-        if (!p->shown.ended_ns) {
-            x->v[kept++] = p;
+        struct episode *p = x->episodes[i];
+        if (!p->info.ended_ns) {
+            x->episodes[kept++] = p;
             continue;
         }
-        unlink_problem(x, p);
-        kap_table_remove(&x->by_row, row_hash(p->shown.topic, p->shown.id, p->shown.begun_ns), p);
-        free_problem(x, p);
+        unlink_episode(x, p);
+        kap_table_remove(&x->by_row, hash_row(p->info.topic, p->info.id, p->info.begun_ns), p);
+        free_episode(x, p);
         x->nended--;
     }
-    memmove(&x->v[kept], &x->v[i], (x->n - i) * sizeof *x->v);
-    x->sorted = x->n -= i - kept;
+    memmove(&x->episodes[kept], &x->episodes[i], (x->n - i) * sizeof *x->episodes);
+    x->nsorted = x->n -= i - kept;
 }
 
 /* --- adding --- */
 
-static void end(struct kap_incidents *x, struct problem *p, int64_t ended_ns, bool is_guess)
+static void end_episode(struct kap_incidents *x, struct episode *p, int64_t ended_ns, bool is_assumed)
 {
-    if (p->shown.ended_ns && !(p->is_guess && !is_guess))
+    if (p->info.ended_ns && !(p->is_end_assumed && !is_assumed))
         return;
-    x->nended += !p->shown.ended_ns;
-    p->shown.ended_ns = KAP_MAX(ended_ns, p->shown.begun_ns);
-    p->is_guess = is_guess;
+    x->nended += !p->info.ended_ns;
+    p->info.ended_ns = KAP_MAX(ended_ns, p->info.begun_ns);
+    p->is_end_assumed = is_assumed;
     x->is_counted = false;
 }
 
 /* Its end was a guess, and it is still open: the alert was known here before its event arrived. */
-static void reopen(struct kap_incidents *x, struct problem *p)
+static void reopen_episode(struct kap_incidents *x, struct episode *p)
 {
-    if (!p->is_guess || p->later)
+    if (!p->is_end_assumed || p->later)
         return;
-    p->shown.ended_ns = 0;
-    p->is_guess = false;
+    p->info.ended_ns = 0;
+    p->is_end_assumed = false;
     x->nended--;
 }
 
 /* Makes it a problem of that alert. */
-static void link_problem(struct kap_incidents *x, struct problem *p, const struct alert *a)
+static void link_episode(struct kap_incidents *x, struct episode *p, const struct alert_key *a)
 {
-    const uint64_t hash = hash_of(a->task, a->id);
-    const int64_t begun_ns = p->shown.begun_ns;
-    struct problem *later = NULL, *before = latest_of(x, a, hash);
-    p->number = number_of(a, begun_ns);
-    p->shown.task = a->task;
-    p->shown.node = a->node;
-    for (; before && before->shown.begun_ns > begun_ns; before = before->earlier)
+    const uint64_t hash = hash_alert(a->task, a->id);
+    const int64_t begun_ns = p->info.begun_ns;
+    struct episode *later = NULL, *before = find_latest(x, a, hash);
+    p->number = make_episode_number(a, begun_ns);
+    p->info.task = a->task;
+    p->info.node = a->node;
+    for (; before && before->info.begun_ns > begun_ns; before = before->earlier)
         later = before;
     p->earlier = before;
     p->later = later;
     if (later) {
         later->earlier = p;
-        end(x, p, later->shown.begun_ns, true);
+        end_episode(x, p, later->info.begun_ns, true);
     } else {
         if (before)
             kap_table_replace(&x->alerts, hash, before, p);
@@ -244,59 +252,60 @@ static void link_problem(struct kap_incidents *x, struct problem *p, const struc
     }
     if (before) {
         before->later = p;
-        end(x, before, begun_ns, true);
+        end_episode(x, before, begun_ns, true);
     }
 }
 
-static struct problem *add(struct kap_incidents *x, const struct alert *a, int64_t begun_ns,
-                           const struct kap_sym *host_tag, struct kap_str host)
+static struct episode *add_episode(struct kap_incidents *x, const struct alert_key *a, int64_t begun_ns,
+                                   const struct kap_sym *host_tag, struct kap_str host)
 {
     const size_t host_at = kap_str_eq(host, a->id) ? 0 : a->id.n + 1;
-    struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1);
+    struct episode *p = kap_small_calloc(sizeof *p + host_at + host.n + 1);
     memcpy(p->text, a->id.p, a->id.n);
     memcpy(p->text + host_at, host.p, host.n);
-    p->shown = (struct kap_incident_alert){ .topic = a->topic,
-                                            .id = kap_strn(p->text, a->id.n),
-                                            .host_tag = host_tag,
-                                            .host = kap_strn(p->text + host_at, host.n),
-                                            .by = KAP_STR(""),
-                                            .note = KAP_STR(""),
-                                            .begun_ns = begun_ns };
-    link_problem(x, p, a);
-    kap_table_add(&x->by_row, row_hash(a->topic, a->id, begun_ns), p);
-    KAP_GROW(x->v, x->cap, x->n + 1);
-    x->v[x->n++] = p;
-    x->nunplaced++;
+    p->info = (struct kap_incident_alert){ .topic = a->topic,
+                                           .id = kap_strn(p->text, a->id.n),
+                                           .host_tag = host_tag,
+                                           .host = kap_strn(p->text + host_at, host.n),
+                                           .by = KAP_STR(""),
+                                           .note = KAP_STR(""),
+                                           .begun_ns = begun_ns };
+    link_episode(x, p, a);
+    kap_table_add(&x->by_row, hash_row(a->topic, a->id, begun_ns), p);
+    KAP_GROW(x->episodes, x->cap, x->n + 1);
+    x->episodes[x->n++] = p;
+    x->nunlocated++;
     return p;
 }
 
 /* An alert may get another task or node while it is open, as by an edit of its script. Its problem keeps those with which it
  * began, so that all members give it the same number. NULL: the problem is not known. */
-static struct problem *find_continued(struct kap_incidents *x, const struct alert *a, int64_t begun_ns, bool is_opening)
+static struct episode *find_continued(struct kap_incidents *x, const struct alert_key *a, int64_t begun_ns,
+                                      bool is_opening)
 {
-    kap_table_expect(&x->by_row, row_hash(a->topic, a->id, begun_ns));
-    struct problem *p = find(x, a, begun_ns);
+    kap_table_prefetch(&x->by_row, hash_row(a->topic, a->id, begun_ns));
+    struct episode *p = find_episode(x, a, begun_ns);
     if (!p && (p = find_in_topic(x, a->topic, a->id, begun_ns)) && is_opening && !p->has_opening) {
         incidents_forget_from(x, 0);
         incidents_drop_traits(x, p);
-        unlink_problem(x, p);
-        link_problem(x, p, a);
-        x->sorted = x->grouped = 0;
+        unlink_episode(x, p);
+        link_episode(x, p, a);
+        x->nsorted = x->ngrouped = 0;
     }
     return p;
 }
 
-static void set_acknowledgement(struct problem *p, struct kap_str by, struct kap_str note, int64_t by_ns)
+static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap_str note, int64_t by_ns)
 {
-    if (by_ns == 0 || p->shown.by_ns)
+    if (by_ns == 0 || p->info.by_ns)
         return;
-    p->ack = kap_alloc(by.n + note.n + 1);
-    memcpy(p->ack, by.p, by.n);
+    p->ack_memory = kap_alloc(by.n + note.n + 1);
+    memcpy(p->ack_memory, by.p, by.n);
     if (note.n)
-        memcpy(p->ack + by.n, note.p, note.n);
-    p->shown.by = kap_strn(p->ack, by.n);
-    p->shown.note = kap_strn(p->ack + by.n, note.n);
-    p->shown.by_ns = by_ns;
+        memcpy(p->ack_memory + by.n, note.p, note.n);
+    p->info.by = kap_strn(p->ack_memory, by.n);
+    p->info.note = kap_strn(p->ack_memory + by.n, note.n);
+    p->info.by_ns = by_ns;
 }
 
 /* See struct kap_incident_alert. */
@@ -318,59 +327,59 @@ static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct 
     return kap_sym_empty;
 }
 
-static struct alert alert_of(const struct kap_listed_alert *a)
+static struct alert_key make_alert_key(const struct kap_listed_alert *a)
 {
-    return (struct alert){ a->ntopics ? a->topics[0] : kap_sym_empty, kap_sym(a->task), kap_sym(a->node), a->id };
+    return (struct alert_key){ a->ntopics ? a->topics[0] : kap_sym_empty, kap_sym(a->task), kap_sym(a->node), a->id };
 }
 
 /* This problem of its alert is the open one, even if the data of others have later times. */
-static void make_open(struct kap_incidents *x, struct problem *p)
+static void make_open(struct kap_incidents *x, struct episode *p)
 {
-    for (struct problem *later = p->later; later; later = later->later)
-        end(x, later, later->shown.begun_ns, true);
-    x->nended -= p->shown.ended_ns != 0;
-    p->shown.ended_ns = 0;
-    p->is_guess = false;
+    for (struct episode *later = p->later; later; later = later->later)
+        end_episode(x, later, later->info.begun_ns, true);
+    x->nended -= p->info.ended_ns != 0;
+    p->info.ended_ns = 0;
+    p->is_end_assumed = false;
 }
 
-static bool note(struct kap_incidents *x, const struct kap_listed_alert *a, bool is_present)
+static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a, bool is_present)
 {
-    const struct alert alert = alert_of(a);
+    const struct alert_key alert = make_alert_key(a);
     struct kap_str host;
     kap_lock(&x->lock);
     const bool is_opening = !is_present && a->previous == KAP_LEVEL_OK && a->level != KAP_LEVEL_OK;
-    struct problem *p = find_continued(x, &alert, a->open_ns, is_opening);
+    struct episode *p = find_continued(x, &alert, a->open_ns, is_opening);
     if (!p && (a->former_topic || a->ntopics > 1))
         p = find_in_topics(x, a);
     const bool is_new = !p;
     if (is_new) {
         const struct kap_sym *tag = find_host(a, &host);
-        p = add(x, &alert, a->open_ns, tag, host);
+        p = add_episode(x, &alert, a->open_ns, tag, host);
     }
     p->has_opening |= is_opening;
-    p->shown.level = KAP_MAX(p->shown.level, KAP_MAX(a->level, a->worst));
+    p->info.level = KAP_MAX(p->info.level, KAP_MAX(a->level, a->worst));
     x->is_counted = false;
     if (a->level == KAP_LEVEL_OK) {
-        end(x, p, a->time_ns, false);
+        end_episode(x, p, a->time_ns, false);
         set_acknowledgement(p, a->by, a->note, a->by_ns);
     } else if (is_present) {
         make_open(x, p);
     } else {
-        reopen(x, p);
+        reopen_episode(x, p);
     }
-    make_room(x);
+    trim_episodes(x);
     kap_unlock(&x->lock);
     return is_new;
 }
 
 bool kap_incidents_note(struct kap_incidents *x, const struct kap_listed_alert *a)
 {
-    return note(x, a, false);
+    return note_alert(x, a, false);
 }
 
 bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_listed_alert *a)
 {
-    return note(x, a, true);
+    return note_alert(x, a, true);
 }
 
 void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_incident_alert *p),
@@ -378,97 +387,98 @@ void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, cons
 {
     kap_lock(&x->lock);
     for (size_t i = 0; i < x->n && x->nended < x->n; i++)
-        if (!x->v[i]->shown.ended_ns && !exists(ctx, &x->v[i]->shown))
-            end(x, x->v[i], now_ns, true);
+        if (!x->episodes[i]->info.ended_ns && !exists(ctx, &x->episodes[i]->info))
+            end_episode(x, x->episodes[i], now_ns, true);
     kap_unlock(&x->lock);
 }
 
 /* --- places --- */
 
-static void set_placed(struct kap_incidents *x, struct problem *p)
+static void set_located(struct kap_incidents *x, struct episode *p)
 {
-    x->nunplaced -= !p->is_placed;
-    p->is_placed = true;
+    x->nunlocated -= !p->is_located;
+    p->is_located = true;
 }
 
-void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
-                            void *ctx)
+void kap_incidents_each_unlocated(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
+                                  void *ctx)
 {
     kap_lock(&x->lock);
-    for (size_t i = x->n; i-- > 0 && x->nunplaced;) {
-        struct problem *p = x->v[i];
-        if (p->is_placed)
+    for (size_t i = x->n; i-- > 0 && x->nunlocated;) {
+        struct episode *p = x->episodes[i];
+        if (p->is_located)
             continue;
-        set_placed(x, p);
-        if (!p->shown.ended_ns && p->shown.task->n && p->shown.host_tag->n)
-            fn(ctx, &p->shown);
+        set_located(x, p);
+        if (!p->info.ended_ns && p->info.task->n && p->info.host_tag->n)
+            fn(ctx, &p->info);
     }
     kap_unlock(&x->lock);
 }
 
 /* Members may count differently for a moment. All of them take the same result: the highest numbers. */
-static bool says_more(const struct kap_incident_alert *a, const struct kap_incident_alert *than)
+static bool has_better_locations(const struct kap_incident_alert *a, const struct kap_incident_alert *than)
 {
-    if (a->hosts != than->hosts || a->nplaces != than->nplaces)
-        return a->hosts != than->hosts ? a->hosts > than->hosts : a->nplaces > than->nplaces;
+    if (a->hosts != than->hosts || a->nlocations != than->nlocations)
+        return a->hosts != than->hosts ? a->hosts > than->hosts : a->nlocations > than->nlocations;
     int c = 0;
-    for (size_t i = 0; i < a->nplaces && c == 0; i++) {
-        const struct kap_location *p = &a->places[i], *q = &than->places[i];
+    for (size_t i = 0; i < a->nlocations && c == 0; i++) {
+        const struct kap_location *p = &a->locations[i], *q = &than->locations[i];
         c = p->hosts != q->hosts ? (p->hosts > q->hosts ? 1 : -1) : kap_str_cmp(p->tag, q->tag);
         c = c ? c : kap_str_cmp(p->value, q->value);
     }
     return c > 0;
 }
 
-static void set_places(struct kap_incidents *x, struct problem *p, const struct kap_incident_alert *from)
+static void set_locations(struct kap_incidents *x, struct episode *p, const struct kap_incident_alert *from)
 {
-    size_t room = from->nplaces * sizeof *from->places;
-    for (size_t i = 0; i < from->nplaces; i++)
-        room += from->places[i].tag.n + from->places[i].value.n;
+    size_t size = from->nlocations * sizeof *from->locations;
+    for (size_t i = 0; i < from->nlocations; i++)
+        size += from->locations[i].tag.n + from->locations[i].value.n;
     incidents_drop_traits(x, p);
-    kap_free(p->where);
-    p->where = kap_alloc(room + 1);
-    p->shown.places = (struct kap_location *)(void *)p->where;
-    p->shown.nplaces = from->nplaces;
-    p->shown.hosts = from->hosts;
-    char *to = p->where + from->nplaces * sizeof *from->places;
-    for (size_t i = 0; i < from->nplaces; i++) {
-        struct kap_location *place = &p->shown.places[i];
-        *place = from->places[i];
-        place->tag = kap_strn(to, place->tag.n);
-        to = kap_put_bytes(to, from->places[i].tag.p, place->tag.n);
-        place->value = kap_strn(to, place->value.n);
-        to = kap_put_bytes(to, from->places[i].value.p, place->value.n);
+    kap_free(p->location_memory);
+    p->location_memory = kap_alloc(size + 1);
+    p->info.locations = (struct kap_location *)(void *)p->location_memory;
+    p->info.nlocations = from->nlocations;
+    p->info.hosts = from->hosts;
+    char *to = p->location_memory + from->nlocations * sizeof *from->locations;
+    for (size_t i = 0; i < from->nlocations; i++) {
+        struct kap_location *location = &p->info.locations[i];
+        *location = from->locations[i];
+        location->tag = kap_strn(to, location->tag.n);
+        to = kap_put_bytes(to, from->locations[i].tag.p, location->tag.n);
+        location->value = kap_strn(to, location->value.n);
+        to = kap_put_bytes(to, from->locations[i].value.p, location->value.n);
     }
-    group_again(x, p);
+    invalidate_grouping(x, p);
 }
 
 /* --- binary form --- */
 
-void kap_problem_pack(const struct kap_incident_alert *p, struct kap_buf *out)
+void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf *out)
 {
     const struct kap_str texts[] = { kap_sym_str(p->topic),    kap_sym_str(p->task),
                                      kap_sym_str(p->node),     p->id,
                                      kap_sym_str(p->host_tag), p->host };
-    size_t room = 2 + 6 * KAP_U64_BYTES + p->by.n + p->note.n;
+    size_t size = 2 + 6 * KAP_U64_BYTES + p->by.n + p->note.n;
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        room += KAP_U64_BYTES + texts[i].n;
-    for (size_t i = 0; i < p->nplaces; i++)
-        room += 3 * KAP_U64_BYTES + p->places[i].tag.n + p->places[i].value.n;
-    char *to = kap_buf_reserve(out, room);
+        size += KAP_U64_BYTES + texts[i].n;
+    for (size_t i = 0; i < p->nlocations; i++)
+        size += 3 * KAP_U64_BYTES + p->locations[i].tag.n + p->locations[i].value.n;
+    char *to = kap_buf_reserve(out, size);
     if (!to)
         return;
     *to++ = VERSION;
-    *to++ = (char)((int)p->level | (p->hosts ? IS_PLACED : 0) | (p->by_ns ? IS_ACKNOWLEDGED : 0));
+    *to++ = (char)((int)p->level | (p->hosts ? IS_LOCATED : 0) | (p->by_ns ? IS_ACKNOWLEDGED : 0));
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         to = kap_put_str(to, texts[i]);
     to = kap_put_i64(kap_put_i64(to, p->begun_ns), p->ended_ns);
     if (p->by_ns)
         to = kap_put_str(kap_put_str(kap_put_i64(to, p->by_ns), p->by), p->note);
     if (p->hosts)
-        to = kap_put_u64(kap_put_u64(to, p->hosts), p->nplaces);
-    for (size_t i = 0; i < p->nplaces && p->hosts; i++)
-        to = kap_put_u64(kap_put_str(kap_put_str(to, p->places[i].tag), p->places[i].value), p->places[i].hosts);
+        to = kap_put_u64(kap_put_u64(to, p->hosts), p->nlocations);
+    for (size_t i = 0; i < p->nlocations && p->hosts; i++)
+        to = kap_put_u64(kap_put_str(kap_put_str(to, p->locations[i].tag), p->locations[i].value),
+                         p->locations[i].hosts);
     *to = '\0';
     out->n = (size_t)(to - out->p);
 }
@@ -479,12 +489,12 @@ static uint32_t get_hosts(struct kap_reader *r)
     return (uint32_t)KAP_MIN(n, (uint64_t)UINT32_MAX / 4);
 }
 
-static bool unpack(struct kap_incidents *x, struct kap_str packed)
+static bool unpack_episode(struct kap_incidents *x, struct kap_str packed)
 {
     struct kap_reader r = { .in = packed };
-    struct kap_location places[KAP_PROBLEM_PLACES];
-    struct kap_incident_alert p = { .places = places, .by = KAP_STR(""), .note = KAP_STR("") };
-    struct alert a;
+    struct kap_location locations[KAP_LOCATIONS_MAX];
+    struct kap_incident_alert p = { .locations = locations, .by = KAP_STR(""), .note = KAP_STR("") };
+    struct alert_key a;
     const uint8_t version = kap_get_byte(&r, "version"), flags = kap_get_byte(&r, "flags");
     const struct kap_str topic = kap_get_bytes(&r, "topic"), task = kap_get_bytes(&r, "task"),
                          node = kap_get_bytes(&r, "node");
@@ -498,31 +508,31 @@ static bool unpack(struct kap_incidents *x, struct kap_str packed)
         p.by = kap_get_bytes(&r, "name");
         p.note = kap_get_bytes(&r, "note");
     }
-    p.hosts = flags & IS_PLACED ? get_hosts(&r) : 0;
-    const size_t nplaces = flags & IS_PLACED ? kap_get_count(&r, "places") : 0;
-    if (r.bad || version != VERSION || nplaces > KAP_PROBLEM_PLACES)
+    p.hosts = flags & IS_LOCATED ? get_hosts(&r) : 0;
+    const size_t nlocations = flags & IS_LOCATED ? kap_get_count(&r, "places") : 0;
+    if (r.bad || version != VERSION || nlocations > KAP_LOCATIONS_MAX)
         return false;
-    for (; p.nplaces < nplaces; p.nplaces++) {
-        places[p.nplaces].tag = kap_get_bytes(&r, "tag");
-        places[p.nplaces].value = kap_get_bytes(&r, "value");
-        places[p.nplaces].hosts = get_hosts(&r);
+    for (; p.nlocations < nlocations; p.nlocations++) {
+        locations[p.nlocations].tag = kap_get_bytes(&r, "tag");
+        locations[p.nlocations].value = kap_get_bytes(&r, "value");
+        locations[p.nlocations].hosts = get_hosts(&r);
     }
     if (r.bad)
         return false;
     a.topic = kap_sym(topic);
     a.task = kap_sym(task);
     a.node = kap_sym(node);
-    struct problem *known = find_continued(x, &a, p.begun_ns, false);
-    known = known ? known : add(x, &a, p.begun_ns, kap_sym(tag), p.host);
-    known->shown.level = KAP_MAX(known->shown.level, (enum kap_level)(flags & LEVEL_MASK));
+    struct episode *stored = find_continued(x, &a, p.begun_ns, false);
+    stored = stored ? stored : add_episode(x, &a, p.begun_ns, kap_sym(tag), p.host);
+    stored->info.level = KAP_MAX(stored->info.level, (enum kap_level)(flags & LEVEL_MASK));
     x->is_counted = false;
     if (p.ended_ns)
-        end(x, known, p.ended_ns, false);
-    set_acknowledgement(known, p.by, p.note, p.by_ns);
+        end_episode(x, stored, p.ended_ns, false);
+    set_acknowledgement(stored, p.by, p.note, p.by_ns);
     if (p.hosts) {
-        set_placed(x, known);
-        if (says_more(&p, &known->shown))
-            set_places(x, known, &p);
+        set_located(x, stored);
+        if (has_better_locations(&p, &stored->info))
+            set_locations(x, stored, &p);
     }
     return true;
 }
@@ -532,28 +542,28 @@ size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packe
     size_t good = 0;
     kap_lock(&x->lock);
     for (size_t i = 0; i < n; i++)
-        good += unpack(x, packed[i]);
-    make_room(x);
+        good += unpack_episode(x, packed[i]);
+    trim_episodes(x);
     kap_unlock(&x->lock);
     return good;
 }
 
 /* --- reading --- */
 
-static void count(struct incident *i)
+static void summarize_incident(struct incident *i)
 {
-    struct kap_incident *in = &i->shown;
+    struct kap_incident *in = &i->info;
     in->begun_ns = in->first->begun_ns;
     in->ended_ns = 0;
     in->level = KAP_LEVEL_OK;
-    in->has_place = i->place != NULL;
-    in->nproblems = in->nalerts = in->nopen = in->times = 0;
+    in->has_location = i->location != NULL;
+    in->nepisodes = in->nalerts = in->nopen = in->times = 0;
     for (const struct kap_incident_alert *s = in->first; s; s = s->next) {
-        struct problem *p = (struct problem *)(uintptr_t)s;
-        p->time = p->earlier && p->earlier->incident == i ? p->earlier->time + 1 : 1;
-        in->times = KAP_MAX(in->times, (size_t)p->time);
-        in->nproblems++;
-        in->nalerts += p->time == 1;
+        struct episode *p = (struct episode *)(uintptr_t)s;
+        p->nth = p->earlier && p->earlier->incident == i ? p->earlier->nth + 1 : 1;
+        in->times = KAP_MAX(in->times, (size_t)p->nth);
+        in->nepisodes++;
+        in->nalerts += p->nth == 1;
         in->nopen += !s->ended_ns;
         in->level = KAP_MAX(in->level, s->level);
         in->ended_ns = KAP_MAX(in->ended_ns, s->ended_ns);
@@ -565,26 +575,26 @@ static void index_by_id(struct kap_incidents *x)
 {
     kap_table_done(&x->by_id);
     for (size_t i = 0; i < x->n; i++)
-        if (!x->v[i]->later)
-            kap_table_add(&x->by_id, kap_str_hash(x->v[i]->shown.id), x->v[i]);
+        if (!x->episodes[i]->later)
+            kap_table_add(&x->by_id, kap_str_hash(x->episodes[i]->info.id), x->episodes[i]);
 }
 
 void kap_incidents_lock(struct kap_incidents *x)
 {
     kap_lock(&x->lock);
-    sort(x);
+    sort_episodes(x);
     incidents_group(x);
     if (x->is_counted)
         return;
     for (size_t i = 0; i < x->nincidents; i++)
-        count(x->incidents[i]);
+        summarize_incident(x->incidents[i]);
     index_by_id(x);
     x->is_counted = true;
 }
 
 const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *x, size_t *ret_n)
 {
-    _Static_assert(offsetof(struct incident, shown) == 0, "the list is given out as one of what is shown");
+    _Static_assert(offsetof(struct incident, info) == 0, "the list is given out as one of what is shown");
     *ret_n = x->nincidents;
     return (const struct kap_incident *const *)(const void *)x->incidents;
 }
@@ -596,20 +606,20 @@ void kap_incidents_unlock(struct kap_incidents *x)
 
 const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
-    const struct alert alert = alert_of(a);
-    const struct problem *p = find(x, &alert, a->open_ns);
+    const struct alert_key alert = make_alert_key(a);
+    const struct episode *p = find_episode(x, &alert, a->open_ns);
     p = p ? p : find_in_topics(x, a);
-    return p ? &p->incident->shown : NULL;
+    return p ? &p->incident->info : NULL;
 }
 
 const struct kap_incident *kap_incidents_at(const struct kap_incidents *x, struct kap_str id, int64_t time_ns)
 {
-    const struct problem *p;
+    const struct episode *p;
     for (size_t at = 0; (p = kap_table_match(&x->by_id, kap_str_hash(id), &at));) {
-        for (int steps = 0; p && p->shown.begun_ns > time_ns; steps++)
+        for (int steps = 0; p && p->info.begun_ns > time_ns; steps++)
             p = steps < LOOK_BACK ? p->earlier : NULL;
-        if (p && kap_str_eq(p->shown.id, id) && (!p->shown.ended_ns || time_ns <= p->shown.ended_ns))
-            return &p->incident->shown;
+        if (p && kap_str_eq(p->info.id, id) && (!p->info.ended_ns || time_ns <= p->info.ended_ns))
+            return &p->incident->info;
     }
     return NULL;
 }
@@ -626,8 +636,8 @@ const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, str
         number = number << 4 | (uint64_t)digit;
     }
     for (size_t i = x->n; i-- > 0;)
-        if (x->v[i]->number == number)
-            return &x->v[i]->incident->shown;
+        if (x->episodes[i]->number == number)
+            return &x->episodes[i]->incident->info;
     return NULL;
 }
 
@@ -646,8 +656,8 @@ void kap_incidents_free(struct kap_incidents *x)
         return;
     incidents_forget_from(x, 0);
     for (size_t i = 0; i < x->n; i++)
-        free_problem(x, x->v[i]);
-    kap_free(x->v);
+        free_episode(x, x->episodes[i]);
+    kap_free(x->episodes);
     kap_free(x->incidents);
     kap_table_done(&x->alerts);
     kap_table_done(&x->by_row);

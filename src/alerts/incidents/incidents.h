@@ -15,7 +15,7 @@
 
 #include "alerts/state/list.h"
 
-enum { KAP_INCIDENT_ID_LEN = 16, KAP_PROBLEM_PLACES = 8 };
+enum { KAP_INCIDENT_ID_LEN = 16, KAP_LOCATIONS_MAX = 8 };
 
 struct kap_incidents;
 
@@ -31,13 +31,13 @@ struct kap_incident_alert {
      * a tag. */
     const struct kap_sym *host_tag;
     struct kap_str host;
-    enum kap_level level;        /* the highest */
-    uint32_t hosts;              /* that the task watches; 0: not known */
-    int64_t begun_ns, ended_ns;  /* times of the data; ended_ns 0: it is open */
-    struct kap_str by, note;     /* who had acknowledged it when it ended */
-    int64_t by_ns;               /* 0: nobody */
-    struct kap_location *places; /* sorted by tag */
-    size_t nplaces;
+    enum kap_level level;           /* the highest */
+    uint32_t hosts;                 /* that the task watches; 0: not known */
+    int64_t begun_ns, ended_ns;     /* times of the data; ended_ns 0: it is open */
+    struct kap_str by, note;        /* who had acknowledged it when it ended */
+    int64_t by_ns;                  /* 0: nobody */
+    struct kap_location *locations; /* sorted by tag */
+    size_t nlocations;
     const struct kap_incident_alert *next; /* the next one of its incident, in the order in which they began */
 };
 
@@ -45,9 +45,9 @@ struct kap_incident {
     char id[KAP_INCIDENT_ID_LEN + 1];
     int64_t begun_ns, ended_ns; /* ended_ns 0: a problem is open */
     enum kap_level level;       /* the highest */
-    size_t nproblems, nalerts, nopen;
-    bool has_place; /* it is about many hosts of a location */
-    size_t times;   /* how often the alert that came back most often began */
+    size_t nepisodes, nalerts, nopen;
+    bool has_location; /* it is about many hosts of a location */
+    size_t times;      /* how often the alert that came back most often began */
     const struct kap_incident_alert *first;
 };
 
@@ -66,10 +66,10 @@ void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, cons
                          void *ctx, int64_t now_ns);
 
 /* Calls fn with each open problem whose place is not known, once. fn must not call this module. */
-void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
-                            void *ctx);
+void kap_incidents_each_unlocated(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_incident_alert *p),
+                                  void *ctx);
 /* Appends the problem in binary form, for members that do not know it and for the time after a restart. */
-void kap_problem_pack(const struct kap_incident_alert *p, struct kap_buf *out);
+void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf *out);
 /* Takes in what others know of some problems. Readers see all of it or nothing. Returns how many of them are problems in
  * binary form. */
 size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packed, size_t n);

@@ -4,10 +4,10 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { TAGS = 4, COMMON = 16, HOSTS_MAX = 50000, LEAST = 3 };
+enum { HOST_TAGS_MAX = 4, CANDIDATES_MAX = 16, HOSTS_MAX = 50000, MIN_HOSTS = 3 };
 #define KEPT_NS (7 * 24 * KAP_HOUR)
 
-struct common { /* a tag of the host's series */
+struct candidate { /* a tag of the host's series */
     struct kap_tag tag;
     uint32_t series;
     bool differs; /* between them */
@@ -16,18 +16,18 @@ struct common { /* a tag of the host's series */
 struct host {
     const struct kap_tags *tags; /* the result of the latest survey that found it; NULL: none is over */
     int64_t seen_ns;
-    struct common *common; /* of the present survey */
+    struct candidate *candidates; /* of the present survey */
     uint32_t series, n, cap;
 };
 
 struct kap_inventory {
-    const struct kap_sym *tags[TAGS];
+    const struct kap_sym *tags[HOST_TAGS_MAX];
     size_t ntags;
     struct kap_map *hosts; /* by tag and value */
     struct kap_buf key;
 };
 
-static struct kap_str key_of(struct kap_buf *b, const struct kap_sym *tag, struct kap_str value)
+static struct kap_str make_key(struct kap_buf *b, const struct kap_sym *tag, struct kap_str value)
 {
     kap_buf_reset(b);
     kap_buf_add(b, value);
@@ -46,7 +46,7 @@ struct kap_inventory *kap_inventory_new(void)
 static void free_host(struct host *h)
 {
     kap_tags_unref(h->tags);
-    kap_free(h->common);
+    kap_free(h->candidates);
     kap_free(h);
 }
 
@@ -68,7 +68,7 @@ bool kap_inventory_add_tag(struct kap_inventory *v, const struct kap_sym *tag)
     for (size_t i = 0; i < v->ntags; i++)
         if (v->tags[i] == tag)
             return false;
-    if (v->ntags == TAGS)
+    if (v->ntags == HOST_TAGS_MAX)
         return false;
     v->tags[v->ntags++] = tag;
     return true;
@@ -86,19 +86,19 @@ void kap_inventory_begin(struct kap_inventory *v)
     }
 }
 
-static void add_common(struct host *h, const struct kap_tag *t)
+static void count_candidate(struct host *h, const struct kap_tag *t)
 {
     uint32_t i = 0;
-    while (i < h->n && h->common[i].tag.key != t->key)
+    while (i < h->n && h->candidates[i].tag.key != t->key)
         i++;
-    if (i == COMMON)
+    if (i == CANDIDATES_MAX)
         return;
     if (i == h->n) {
-        KAP_GROW(h->common, h->cap, h->n + 1);
-        h->common[h->n++] = (struct common){ .tag = *t };
+        KAP_GROW(h->candidates, h->cap, h->n + 1);
+        h->candidates[h->n++] = (struct candidate){ .tag = *t };
     }
-    h->common[i].series++;
-    h->common[i].differs |= !kap_str_eq(h->common[i].tag.val, t->val);
+    h->candidates[i].series++;
+    h->candidates[i].differs |= !kap_str_eq(h->candidates[i].tag.val, t->val);
 }
 
 void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series)
@@ -107,7 +107,7 @@ void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series)
         const struct kap_str *name = kap_tags_get(series, v->tags[i]);
         if (!name || name->n == 0)
             continue;
-        struct host *h = kap_map_get(v->hosts, key_of(&v->key, v->tags[i], *name));
+        struct host *h = kap_map_get(v->hosts, make_key(&v->key, v->tags[i], *name));
         if (!h && kap_map_len(v->hosts) >= HOSTS_MAX)
             continue;
         if (!h) {
@@ -117,46 +117,48 @@ void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series)
         h->series++;
         for (uint32_t t = 0; t < series->n; t++)
             if (series->v[t].key != v->tags[i])
-                add_common(h, &series->v[t]);
+                count_candidate(h, &series->v[t]);
     }
 }
 
 /* Some series may lack the tag, as they come from another program, but none has another value. */
-static bool is_place(const struct host *h, const struct common *c)
+static bool is_location(const struct host *h, const struct candidate *c)
 {
     return !c->differs && 2 * (uint64_t)c->series > h->series && c->tag.val.n;
 }
 
 static void count_value(struct kap_inventory *v, struct kap_map *values, const struct kap_tag *t)
 {
-    const struct kap_str key = key_of(&v->key, t->key, t->val);
+    const struct kap_str key = make_key(&v->key, t->key, t->val);
     (void)kap_map_put(values, key, (void *)((uintptr_t)kap_map_get(values, key) + 1));
 }
 
 /* Hosts of one rack share their tags. */
-static const struct kap_tags *shared(struct kap_map *sets, const struct kap_tags *tags)
+static const struct kap_tags *intern_tags(struct kap_map *sets, const struct kap_tags *tags)
 {
     const struct kap_str key = kap_strn((const char *)&tags->hash, sizeof tags->hash);
-    const struct kap_tags *known = kap_map_get(sets, key);
-    if (!known || !kap_tags_eq(known, tags)) {
+    const struct kap_tags *existing = kap_map_get(sets, key);
+    if (!existing || !kap_tags_eq(existing, tags)) {
         (void)kap_map_put(sets, key, (void *)(uintptr_t)tags);
         return tags;
     }
     kap_tags_unref(tags);
-    return kap_tags_ref(known);
+    return kap_tags_ref(existing);
 }
 
-static void settle(struct kap_inventory *v, struct host *h, const struct kap_map *values, struct kap_map *sets)
+static void update_locations(struct kap_inventory *v, struct host *h, const struct kap_map *values,
+                             struct kap_map *sets)
 {
-    struct kap_tag tags[COMMON];
+    struct kap_tag tags[CANDIDATES_MAX];
     size_t n = 0;
     for (uint32_t i = 0; i < h->n; i++) {
-        const struct kap_tag *t = &h->common[i].tag;
-        if (is_place(h, &h->common[i]) && (uintptr_t)kap_map_get(values, key_of(&v->key, t->key, t->val)) >= LEAST)
+        const struct kap_tag *t = &h->candidates[i].tag;
+        if (is_location(h, &h->candidates[i]) &&
+            (uintptr_t)kap_map_get(values, make_key(&v->key, t->key, t->val)) >= MIN_HOSTS)
             tags[n++] = *t;
     }
     kap_tags_unref(h->tags);
-    h->tags = shared(sets, kap_tags_new(tags, n));
+    h->tags = intern_tags(sets, kap_tags_new(tags, n));
 }
 
 void kap_inventory_end(struct kap_inventory *v, int64_t now_ns)
@@ -169,19 +171,19 @@ void kap_inventory_end(struct kap_inventory *v, int64_t now_ns)
     while (kap_map_next(v->hosts, &i, NULL, &value)) {
         const struct host *h = value;
         for (uint32_t k = 0; k < h->n; k++)
-            if (is_place(h, &h->common[k]))
-                count_value(v, values, &h->common[k].tag);
+            if (is_location(h, &h->candidates[k]))
+                count_value(v, values, &h->candidates[k].tag);
         for (uint32_t k = 0; h->series == 0 && h->tags && k < h->tags->n; k++)
             count_value(v, values, &h->tags->v[k]);
     }
     for (i = 0; kap_map_next(v->hosts, &i, &key, &value);) {
         struct host *h = value;
         if (h->series) {
-            settle(v, h, values, sets);
+            update_locations(v, h, values, sets);
             h->seen_ns = now_ns;
         }
-        kap_free(h->common);
-        h->common = NULL;
+        kap_free(h->candidates);
+        h->candidates = NULL;
         h->n = h->cap = 0;
         if (now_ns - h->seen_ns > KEPT_NS) {
             (void)kap_map_del(v->hosts, key);
@@ -195,6 +197,6 @@ void kap_inventory_end(struct kap_inventory *v, int64_t now_ns)
 const struct kap_tags *kap_inventory_find(const struct kap_inventory *v, const struct kap_sym *tag, struct kap_str host)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    const struct host *h = kap_map_get(v->hosts, key_of(&key, tag, host));
+    const struct host *h = kap_map_get(v->hosts, make_key(&key, tag, host));
     return h ? h->tags : NULL;
 }

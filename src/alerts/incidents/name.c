@@ -3,77 +3,77 @@
 
 #include "base/mem.h"
 
-enum { RULES = 64, NAMED = 4 };
+enum { RULES_MAX = 64, NAMED_MAX = 4 };
 
 struct rules { /* tasks and the hosts on which they have alerted */
     struct rule {
         const struct kap_sym *name;
         size_t hosts;
         uint32_t watched; /* hosts at the place of the incident */
-    } v[RULES];
+    } v[RULES_MAX];
     size_t n, hosts;
     const struct kap_sym *host_tag;
     struct kap_str host, tag, value; /* the first host; the place, "": everywhere */
 };
 
 /* Most hosts first, then by name. */
-static int rule_cmp(const void *x, const void *y)
+static int compare_rules(const void *x, const void *y)
 {
     const struct rule *a = x, *b = y;
     return a->hosts != b->hosts ? (a->hosts > b->hosts ? -1 : 1) : kap_sym_cmp(a->name, b->name);
 }
 
-static struct rule *rule_of(struct rules *r, const struct kap_sym *name)
+static struct rule *ensure_rule(struct rules *r, const struct kap_sym *name)
 {
     size_t i = 0;
     while (i < r->n && r->v[i].name != name)
         i++;
-    if (i == RULES)
+    if (i == RULES_MAX)
         return NULL;
     if (i == r->n)
         r->v[r->n++] = (struct rule){ .name = name };
     return &r->v[i];
 }
 
-static void look_at_place(const struct incident *i, const struct problem *p, struct rules *r, struct rule *rule)
+static void note_location(const struct incident *i, const struct episode *p, struct rules *r, struct rule *rule)
 {
-    if (i->place && i->place->key[0] != 'a')
-        rule->watched = KAP_MAX(rule->watched, p->shown.hosts);
-    for (size_t k = 0; k < p->shown.nplaces; k++) {
-        if (p->places[k].any != i->place)
+    if (i->location && i->location->key[0] != 'a')
+        rule->watched = KAP_MAX(rule->watched, p->info.hosts);
+    for (size_t k = 0; k < p->info.nlocations; k++) {
+        if (p->locations[k].any != i->location)
             continue;
-        rule->watched = KAP_MAX(rule->watched, p->shown.places[k].hosts);
-        r->tag = p->shown.places[k].tag;
-        r->value = p->shown.places[k].value;
+        rule->watched = KAP_MAX(rule->watched, p->info.locations[k].hosts);
+        r->tag = p->info.locations[k].tag;
+        r->value = p->info.locations[k].value;
     }
 }
 
-static void find_rules(struct kap_incidents *x, const struct incident *i, struct rules *r)
+static void collect_rules(struct kap_incidents *x, const struct incident *i, struct rules *r)
 {
     *r = (struct rules){
-        .host_tag = i->shown.first->host_tag, .host = i->shown.first->host, .tag = KAP_STR(""), .value = KAP_STR("")
+        .host_tag = i->info.first->host_tag, .host = i->info.first->host, .tag = KAP_STR(""), .value = KAP_STR("")
     };
-    x->seen++;
-    for (const struct kap_incident_alert *s = i->shown.first; s; s = s->next) {
-        const struct problem *p = (const struct problem *)(const void *)s;
-        struct rule *rule = rule_of(r, problem_rule(s));
-        r->hosts += p->host->seen != x->seen;
-        p->host->seen = x->seen;
+    x->visit_stamp++;
+    for (const struct kap_incident_alert *s = i->info.first; s; s = s->next) {
+        const struct episode *p = (const struct episode *)(const void *)s;
+        struct rule *rule = ensure_rule(r, get_episode_rule(s));
+        r->hosts += p->host->visit_stamp != x->visit_stamp;
+        p->host->visit_stamp = x->visit_stamp;
         if (!rule)
             continue;
-        rule->hosts += p->pair->seen != x->seen;
-        p->pair->seen = x->seen;
-        look_at_place(i, p, r, rule);
+        rule->hosts += p->task_host->visit_stamp != x->visit_stamp;
+        p->task_host->visit_stamp = x->visit_stamp;
+        note_location(i, p, r, rule);
     }
-    qsort(r->v, r->n, sizeof *r->v, rule_cmp);
+    qsort(r->v, r->n, sizeof *r->v, compare_rules);
 }
 
 static void add_rules(const struct rules *r, struct kap_buf *out)
 {
-    for (size_t i = 0; i < KAP_MIN(r->n, (size_t)NAMED); i++)
+    for (size_t i = 0; i < KAP_MIN(r->n, (size_t)NAMED_MAX); i++)
         kap_buf_addf(out, "%s%s", i ? ", " : "", r->v[i].name->s);
-    if (r->n > NAMED)
-        kap_buf_addf(out, " and %zu more", r->n - NAMED);
+    if (r->n > NAMED_MAX)
+        kap_buf_addf(out, " and %zu more", r->n - NAMED_MAX);
 }
 
 /* "22 of 24 hosts in ams". A host may have fallen silent before it was counted. */
@@ -90,7 +90,7 @@ static void add_hosts(const struct rules *r, struct kap_buf *out)
 void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
 {
     struct rules r;
-    find_rules(x, (const struct incident *)(const void *)i, &r);
+    collect_rules(x, (const struct incident *)(const void *)i, &r);
     if (r.hosts == 1) {
         kap_buf_add(out, r.host);
         kap_buf_adds(out, ": ");
@@ -107,9 +107,9 @@ void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, st
 void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
 {
     struct rules r;
-    if (i->nproblems == 1)
+    if (i->nepisodes == 1)
         return;
-    find_rules(x, (const struct incident *)(const void *)i, &r);
+    collect_rules(x, (const struct incident *)(const void *)i, &r);
     if (r.hosts == 1) {
         kap_buf_addf(out, "All of them are about %.*s.", KAP_STR_ARG(r.host));
         return;
@@ -123,14 +123,14 @@ void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, 
 
 bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
-    const struct kap_incident *named[NAMED] = { NULL }, *open = NULL;
+    const struct kap_incident *named[NAMED_MAX] = { NULL }, *open = NULL;
     size_t nnamed = 0, nothers = 0;
-    bool is_one = true;
+    bool is_one_incident = true;
     kap_incidents_lock(x);
     for (size_t i = 0; i < n; i++) {
         const struct kap_incident *in = kap_incidents_at(x, events[i]->id, events[i]->time_ns);
         if (events[i]->level != KAP_LEVEL_OK) {
-            is_one &= in && (!open || open == in);
+            is_one_incident &= in && (!open || open == in);
             open = in;
         }
         size_t k = 0;
@@ -138,7 +138,7 @@ bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *eve
             k++;
         if (!in || k < nnamed)
             continue;
-        if (nnamed == NAMED) {
+        if (nnamed == NAMED_MAX) {
             nothers++;
             continue;
         }
@@ -149,5 +149,5 @@ bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *eve
     kap_incidents_unlock(x);
     if (nothers)
         kap_buf_adds(out, "; and others");
-    return is_one && open;
+    return is_one_incident && open;
 }

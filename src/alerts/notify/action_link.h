@@ -10,12 +10,12 @@
 #include "base/buf.h"
 
 #define KAP_ACTION_LINK_PATH "/a/"
-enum { KAP_ACTION_LINK_TOKEN = 48 }; /* characters */
+enum { KAP_ACTION_LINK_TOKEN_LEN = 48 }; /* characters */
 
 /* Changes with each answer, so that a repeated request can be recognised. */
 struct kap_action_link_state {
-    uint16_t taken;   /* who has acknowledged the alert */
-    uint8_t silenced; /* how often it was silenced by a link */
+    uint16_t ack_hash;     /* who has acknowledged the alert */
+    uint8_t silence_count; /* how often it was silenced by a link */
 };
 
 struct kap_action_link {
@@ -30,7 +30,8 @@ struct kap_action_link {
 uint64_t kap_action_link_alert(struct kap_str topic, struct kap_str event);
 uint16_t kap_action_link_receiver(struct kap_str handler); /* its ID in the topic of the alert */
 
-void kap_action_link_write(const struct kap_action_link *a, struct kap_str key, char ret[KAP_ACTION_LINK_TOKEN + 1]);
+void kap_action_link_write(const struct kap_action_link *a, struct kap_str key,
+                           char ret[KAP_ACTION_LINK_TOKEN_LEN + 1]);
 /* False: it is no token. Its signature is not checked yet. */
 bool kap_action_link_read(struct kap_str token, struct kap_action_link *ret);
 bool kap_action_link_is_signed(struct kap_str token, struct kap_str key);

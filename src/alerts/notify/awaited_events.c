@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-enum { MOST = 65536 };
+enum { ENTRIES_MAX = 65536 };
 
-static size_t place_of(const struct kap_awaited *a, uint64_t order)
+static size_t find_index(const struct kap_awaited *a, uint64_t order)
 {
     size_t low = a->first, high = a->n;
     while (low < high) {
@@ -19,10 +19,10 @@ static size_t place_of(const struct kap_awaited *a, uint64_t order)
     return low;
 }
 
-static void drop_came(struct kap_awaited *a, int64_t now_ns)
+static void drop_removed(struct kap_awaited *a, int64_t now_ns)
 {
     const size_t before = a->first;
-    while (a->first < a->n && a->v[a->first].came)
+    while (a->first < a->n && a->v[a->first].is_removed)
         a->first++;
     if (a->first != before)
         a->since_ns = now_ns;
@@ -32,43 +32,43 @@ static void drop_came(struct kap_awaited *a, int64_t now_ns)
 
 void kap_awaited_add(struct kap_awaited *a, uint64_t order, int64_t now_ns)
 {
-    if (a->n - a->first == MOST) {
-        a->v[a->first].came = true;
-        drop_came(a, now_ns);
+    if (a->n - a->first == ENTRIES_MAX) {
+        a->v[a->first].is_removed = true;
+        drop_removed(a, now_ns);
     }
     if (a->n == a->cap && a->first > a->cap / 2) { /* free entries at the front */
         memmove(a->v, a->v + a->first, (a->n - a->first) * sizeof *a->v);
         a->n -= a->first;
         a->first = 0;
     }
-    const size_t at = place_of(a, order);
+    const size_t at = find_index(a, order);
     if (at < a->n && a->v[at].order == order)
         return;
     KAP_GROW(a->v, a->cap, a->n + 1);
     memmove(a->v + at + 1, a->v + at, (a->n - at) * sizeof *a->v);
-    a->v[at] = (struct kap_awaited_place){ order, false };
+    a->v[at] = (struct kap_awaited_entry){ order, false };
     a->n++;
     if (at == a->first)
         a->since_ns = now_ns;
 }
 
-void kap_awaited_came(struct kap_awaited *a, uint64_t order, int64_t now_ns)
+void kap_awaited_remove(struct kap_awaited *a, uint64_t order, int64_t now_ns)
 {
-    const size_t at = place_of(a, order);
+    const size_t at = find_index(a, order);
     if (at == a->n || a->v[at].order != order)
         return;
-    a->v[at].came = true;
-    drop_came(a, now_ns);
+    a->v[at].is_removed = true;
+    drop_removed(a, now_ns);
 }
 
 void kap_awaited_skip(struct kap_awaited *a, uint64_t order, int64_t now_ns)
 {
-    const size_t at = place_of(a, order);
+    const size_t at = find_index(a, order);
     if (at == a->first)
         return;
     a->first = at;
     a->since_ns = now_ns;
-    drop_came(a, now_ns);
+    drop_removed(a, now_ns);
 }
 
 uint64_t kap_awaited_first(const struct kap_awaited *a)

@@ -9,9 +9,9 @@
 #include <stdint.h>
 
 struct kap_awaited {
-    struct kap_awaited_place {
+    struct kap_awaited_entry {
         uint64_t order;
-        bool came;
+        bool is_removed;
     } * v; /* by order */
     size_t first, n, cap;
     int64_t since_ns; /* when the first one became the first */
@@ -20,7 +20,7 @@ struct kap_awaited {
 /* Holds at most 65,536 positions; then the first ones are removed. */
 void kap_awaited_add(struct kap_awaited *a, uint64_t order, int64_t now_ns);
 /* Removes a position; unknown ones are ignored. */
-void kap_awaited_came(struct kap_awaited *a, uint64_t order, int64_t now_ns);
+void kap_awaited_remove(struct kap_awaited *a, uint64_t order, int64_t now_ns);
 /* Removes all positions before this one. */
 void kap_awaited_skip(struct kap_awaited *a, uint64_t order, int64_t now_ns);
 uint64_t kap_awaited_first(const struct kap_awaited *a); /* UINT64_MAX: there is none */

@@ -8,9 +8,9 @@
 #define SINGLES_NS (10 * KAP_S) /* the period of the limit for single messages */
 #define PAUSE_NS (10 * KAP_S)   /* the first pause; each further one is twice as long */
 #define PAUSE_MAX_NS (5 * KAP_MINUTE)
-enum { NAMED = 10, DESCRIBED = 100 };
+enum { NAMED_MAX = 10, DESCRIBED_MAX = 100 };
 
-static unsigned singles_since(const struct kap_burst *b, int64_t since_ns)
+static unsigned count_singles_since(const struct kap_burst *b, int64_t since_ns)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < KAP_MIN(b->nsingles, (unsigned)KAP_BURST_SINGLES); i++)
@@ -19,7 +19,7 @@ static unsigned singles_since(const struct kap_burst *b, int64_t since_ns)
 }
 
 /* Whether alerts arrived during the pause. */
-static bool came_in_pause(const struct kap_burst *b, int64_t oldest_ns)
+static bool arrived_in_pause(const struct kap_burst *b, int64_t oldest_ns)
 {
     return b->pause_ns && oldest_ns <= b->until_ns;
 }
@@ -28,18 +28,18 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
                        size_t *ret)
 {
     *ret = waiting;
-    if (came_in_pause(b, oldest_ns))
+    if (arrived_in_pause(b, oldest_ns))
         return KAP_MAX(b->until_ns, now_ns);
-    if (waiting + singles_since(b, now_ns - SINGLES_NS) <= limit)
+    if (waiting + count_singles_since(b, now_ns - SINGLES_NS) <= limit)
         *ret = 1;
     return KAP_MAX(oldest_ns + GATHER_NS, now_ns);
 }
 
-bool kap_burst_is_apart(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns)
+bool kap_burst_should_send_alone(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns)
 {
     const uint64_t hash = kap_str_hash(task);
-    const bool pauses = came_in_pause(b, now_ns);
-    if (!pauses && !others_wait)
+    const bool is_in_pause = arrived_in_pause(b, now_ns);
+    if (!is_in_pause && !others_wait)
         b->ntasks = 0;
     for (unsigned i = 0; i < b->ntasks; i++)
         if (b->tasks[i] == hash)
@@ -47,16 +47,16 @@ bool kap_burst_is_apart(struct kap_burst *b, struct kap_str task, bool others_wa
     if (b->ntasks == KAP_BURST_TASKS)
         return false;
     b->tasks[b->ntasks++] = hash;
-    return pauses;
+    return is_in_pause;
 }
 
-void kap_burst_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)
+void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)
 {
-    const bool went_on = came_in_pause(b, oldest_ns);
+    const bool burst_continues = arrived_in_pause(b, oldest_ns);
     if (alerts == 1)
         b->single_ns[b->nsingles++ % KAP_BURST_SINGLES] = now_ns;
-    if (alerts > 1 || went_on) {
-        b->pause_ns = went_on ? KAP_MIN(2 * b->pause_ns, PAUSE_MAX_NS) : PAUSE_NS;
+    if (alerts > 1 || burst_continues) {
+        b->pause_ns = burst_continues ? KAP_MIN(2 * b->pause_ns, PAUSE_MAX_NS) : PAUSE_NS;
         b->until_ns = now_ns + b->pause_ns;
     }
 }
@@ -76,15 +76,15 @@ static void add_message(struct kap_event *const *events, size_t n, struct kap_st
             kap_buf_addf(out, "%s%zu %s", comma, levels[l], kap_level_name((enum kap_level)l));
             comma = ", ";
         }
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED); i++)
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_MAX); i++)
         kap_buf_addf(out, "%s%.*s", i ? ", " : "): ", KAP_STR_ARG(events[i]->id));
-    if (n > NAMED)
-        kap_buf_addf(out, " and %zu more", n - NAMED);
+    if (n > NAMED_MAX)
+        kap_buf_addf(out, " and %zu more", n - NAMED_MAX);
 }
 
 static void add_details(struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED); i++) {
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED_MAX); i++) {
         kap_buf_addf(out, "<p>%s: ", kap_level_name(events[i]->level));
         kap_html_text(out, events[i]->message);
         if (kap_event_has_labels(events[i]) && !kap_str_eq(events[i]->message, events[i]->id)) {
@@ -93,8 +93,8 @@ static void add_details(struct kap_event *const *events, size_t n, struct kap_bu
         }
         kap_buf_adds(out, "</p>\n");
     }
-    if (n > DESCRIBED)
-        kap_buf_addf(out, "<p>and %zu more</p>\n", n - DESCRIBED);
+    if (n > DESCRIBED_MAX)
+        kap_buf_addf(out, "<p>and %zu more</p>\n", n - DESCRIBED_MAX);
 }
 
 struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title)

@@ -25,8 +25,8 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
                        size_t *ret);
 /* Notes an alert that has to be sent. True: it is the first one of its task, and comes during a pause. It probably has another
  * cause, so it is sent by itself at once. */
-bool kap_burst_is_apart(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns);
-void kap_burst_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns);
+bool kap_burst_should_send_alone(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns);
+void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns);
 
 /* One event for all of them. Its message begins with the title, if that is not empty, and has their number by level, and
  * their IDs. Owned. */

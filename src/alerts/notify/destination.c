@@ -8,17 +8,17 @@
 /* Options that say who gets a notification, in all kinds of handlers. The first ones are keys of services with incidents,
  * and count with their value for the event. The others count as they are written, because a template in a URL or in a
  * name may contain the level or the message. */
-static const char *const addresses[] = {
+static const char *const address_options[] = {
     "routing-key", "service-key",  "app-key",     "url",   "endpoint", "address",    "path",
     "workspace",   "channel",      "channel-url", "room",  "chat-id",  "token",      "user-key",
     "to",          "to-templates", "to-field",    "topic", "cluster",  "teams-list", "recipients-list",
 };
-enum { KEYS = 3 };
+enum { NKEYS = 3 };
 
-static bool is_among(const struct kap_prop *p, size_t n)
+static bool is_address_option(const struct kap_prop *p, size_t n)
 {
     for (size_t i = 0; i < n && p->option; i++)
-        if (strcmp(p->option, addresses[i]) == 0)
+        if (strcmp(p->option, address_options[i]) == 0)
             return true;
     return false;
 }
@@ -26,10 +26,10 @@ static bool is_among(const struct kap_prop *p, size_t n)
 bool kap_destination_has_option(const struct kap_prop *p)
 {
     const bool passes_on = p->option && (strcmp(p->option, "schedule") == 0 || strcmp(p->option, "topics") == 0);
-    return passes_on || is_among(p, KAP_COUNT(addresses));
+    return passes_on || is_address_option(p, KAP_COUNT(address_options));
 }
 
-static const void *member_of(const void *options, const struct kap_prop *p)
+static const void *get_field(const void *options, const struct kap_prop *p)
 {
     return (const char *)options + p->offset;
 }
@@ -40,13 +40,13 @@ static uint64_t add_hash(uint64_t hash, struct kap_str s)
 }
 
 /* `keys`: the same options with their templates rendered. */
-static uint64_t address_of(const struct kap_handler_type *type, const void *options, const void *keys)
+static uint64_t hash_address(const struct kap_handler_type *type, const void *options, const void *keys)
 {
     uint64_t hash = kap_str_hash(kap_str(type->kind));
     for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
-        if (!is_among(p, KAP_COUNT(addresses)))
+        if (!is_address_option(p, KAP_COUNT(address_options)))
             continue;
-        const void *member = member_of(is_among(p, KEYS) ? keys : options, p);
+        const void *member = get_field(is_address_option(p, NKEYS) ? keys : options, p);
         const struct kap_strings *list = p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD ? member : NULL;
         if (p->kind == KAP_PROP_STRING)
             hash = add_hash(hash, *(const struct kap_str *)member);
@@ -56,27 +56,27 @@ static uint64_t address_of(const struct kap_handler_type *type, const void *opti
     return hash;
 }
 
-static json_t *text_json(struct kap_str s)
+static json_t *text_to_json(struct kap_str s)
 {
     return json_stringn(s.n ? s.p : "", s.n);
 }
 
-static json_t *list_json(const struct kap_strings *list)
+static json_t *list_to_json(const struct kap_strings *list)
 {
     json_t *ret = json_array();
     for (size_t i = 0; i < list->n; i++)
-        json_array_append_new(ret, text_json(list->v[i]));
+        json_array_append_new(ret, text_to_json(list->v[i]));
     return ret;
 }
 
 /* NULL: the option is not set, or has no member of its own. */
-static json_t *value_json(const struct kap_prop *p, const void *member)
+static json_t *value_to_json(const struct kap_prop *p, const void *member)
 {
     switch (p->kind) {
     case KAP_PROP_STRING:
-        return ((const struct kap_str *)member)->n ? text_json(*(const struct kap_str *)member) : NULL;
+        return ((const struct kap_str *)member)->n ? text_to_json(*(const struct kap_str *)member) : NULL;
     case KAP_PROP_STRINGS:
-    case KAP_PROP_STRINGS_ADD: return ((const struct kap_strings *)member)->n ? list_json(member) : NULL;
+    case KAP_PROP_STRINGS_ADD: return ((const struct kap_strings *)member)->n ? list_to_json(member) : NULL;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG: return json_boolean(*(const bool *)member);
     case KAP_PROP_INT:
@@ -86,11 +86,11 @@ static json_t *value_json(const struct kap_prop *p, const void *member)
 }
 
 /* The options of a handler in a script, as a definition has them. */
-static json_t *options_json(const struct kap_handler *h)
+static json_t *options_to_json(const struct kap_handler *h)
 {
     json_t *ret = json_object();
     for (const struct kap_prop *p = h->type->props; p && p->kind != KAP_PROP_END; p++) {
-        json_t *value = p->option ? value_json(p, member_of(h->options, p)) : NULL;
+        json_t *value = p->option ? value_to_json(p, get_field(h->options, p)) : NULL;
         if (value)
             json_object_set_new(ret, p->option, value);
     }
@@ -98,28 +98,28 @@ static json_t *options_json(const struct kap_handler *h)
 }
 
 /* Takes the options. The caller frees the result with free(). */
-static char *definition_text(const struct kap_handler *h, json_t *options)
+static char *write_definition(const struct kap_handler *h, json_t *options)
 {
-    json_t *both = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
+    json_t *definition = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
     if (kap_handler_has_groups(h))
-        json_object_set_new(both, "group", json_true());
-    char *text = json_dumps(both, JSON_COMPACT | JSON_SORT_KEYS);
-    json_decref(both);
+        json_object_set_new(definition, "group", json_true());
+    char *text = json_dumps(definition, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(definition);
     return text;
 }
 
 void kap_destination_set(struct kap_handler *h, const json_t *given)
 {
-    char *text = definition_text(h, json_is_object(given) ? json_deep_copy(given) : options_json(h));
+    char *text = write_definition(h, json_is_object(given) ? json_deep_copy(given) : options_to_json(h));
     const bool is_pinned = kap_is_contact(h->id) || h->rules.deliver == KAP_DELIVER_INCIDENT;
-    h->destination.address = address_of(h->type, h->options, h->options);
+    h->destination.address = hash_address(h->type, h->options, h->options);
     h->destination.options = is_pinned && text && !h->type->internal && !h->type->escalates ? kap_sym_c(text) : NULL;
     h->version = (uint32_t)kap_str_hash(kap_str(text ? text : ""));
     free(text);
 }
 
 /* A rendered key is stored among options that are rendered again. It may come from a tag, and has to stay text. */
-static json_t *literal_json(struct kap_str s)
+static json_t *make_literal_json(struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; i < s.n; i++) {
@@ -127,7 +127,7 @@ static json_t *literal_json(struct kap_str s)
         kap_buf_add(&text, opens ? KAP_STR("{{\"{{\"}}") : kap_strn(s.p + i, 1));
         i += opens;
     }
-    return text_json(kap_buf_str(&text));
+    return text_to_json(kap_buf_str(&text));
 }
 
 static void replace_option(json_t *options, const char *name, json_t *value)
@@ -143,20 +143,20 @@ static void replace_option(json_t *options, const char *name, json_t *value)
     json_object_set_new(options, name, value);
 }
 
-static json_t *definition_of(const struct kap_sym *options)
+static json_t *parse_definition(const struct kap_sym *options)
 {
     return json_loadb(options->s, options->n, JSON_ALLOW_NUL, NULL);
 }
 
-static const struct kap_sym *with_keys(const struct kap_handler *h, const void *rendered)
+static const struct kap_sym *pin_rendered_keys(const struct kap_handler *h, const void *rendered)
 {
-    json_t *definition = definition_of(h->destination.options);
+    json_t *definition = parse_definition(h->destination.options);
     json_t *options = json_incref(json_object_get(definition, "options"));
     json_decref(definition);
     for (const struct kap_prop *p = h->type->props; p->kind != KAP_PROP_END; p++)
-        if (p->kind == KAP_PROP_STRING && is_among(p, KEYS))
-            replace_option(options, p->option, literal_json(*(const struct kap_str *)member_of(rendered, p)));
-    char *text = definition_text(h, options);
+        if (p->kind == KAP_PROP_STRING && is_address_option(p, NKEYS))
+            replace_option(options, p->option, make_literal_json(*(const struct kap_str *)get_field(rendered, p)));
+    char *text = write_definition(h, options);
     const struct kap_sym *ret = text ? kap_sym_c(text) : h->destination.options;
     free(text);
     return ret;
@@ -165,16 +165,16 @@ static const struct kap_sym *with_keys(const struct kap_handler *h, const void *
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env)
 {
-    if (!h->varies || !h->destination.options || kap_handler_has_groups(h))
+    if (!h->has_option_templates || !h->destination.options || kap_handler_has_groups(h))
         return h->destination;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     const void *rendered;
     struct kap_error err;
     if (kap_options_render(h->type, h->options, ev, env, arena, &rendered, &err) != KAP_OK)
         return h->destination; /* the delivery fails in the same way, and reports it */
-    const uint64_t address = address_of(h->type, h->options, rendered);
+    const uint64_t address = hash_address(h->type, h->options, rendered);
     return address == h->destination.address ? h->destination
-                                             : (struct kap_destination){ address, with_keys(h, rendered) };
+                                             : (struct kap_destination){ address, pin_rendered_keys(h, rendered) };
 }
 
 /* The keys are sorted. */
@@ -185,7 +185,7 @@ bool kap_destination_has_groups(const struct kap_sym *options)
 
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena)
 {
-    json_t *definition = definition_of(options);
+    json_t *definition = parse_definition(options);
     const char *kind = json_string_value(json_object_get(definition, "kind"));
     kind = kap_arena_printf(arena, "%s", kind ? kind : "");
     json_decref(definition);
@@ -197,7 +197,7 @@ enum kap_status kap_destination_open(const struct kap_sym *options, const struct
                                      struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(id.p, id.n);
-    json_t *definition = definition_of(options);
+    json_t *definition = parse_definition(options);
     char none[] = "";
     const struct kap_handler_spec spec = {
         .topic = none, .id = name, .kind = none, .match = none, .options = json_object_get(definition, "options")

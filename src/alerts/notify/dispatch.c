@@ -7,245 +7,248 @@
 
 #include <stdatomic.h>
 
-#define PROVEN_NS (100 * KAP_MS)     /* after an answer the endpoint counts as reachable for this time */
-#define LOOK_AGAIN_NS (50 * KAP_MS)  /* interval of checks for a new lease */
+#define RECENT_SUCCESS_NS (100 * KAP_MS) /* after an answer the endpoint counts as reachable for this time */
+#define LEASE_POLL_NS (50 * KAP_MS)      /* interval of checks for a new lease */
 #define BACKLOG 16                   /* with more waiting deliveries than this a handler starts attempts in parallel */
 #define HEAD_START_NS (250 * KAP_MS) /* otherwise: delay before the next attempt of a handler starts in parallel */
 #define AWAIT_NS (250 * KAP_MS)      /* how long a handler that gets events in order waits for an announced one */
-#define FORGET_NS (10 * KAP_S)       /* announced events that do not arrive by then are delivered by other members */
-#define KEPT_QUEUES 1024             /* up to this number empty queues are kept for the next event of their ID */
-#define TOGETHER 256                 /* deliveries in one attempt, if the handler supports several */
+#define ANNOUNCEMENT_TTL_NS \
+    (10 * KAP_S)         /* announced events that do not arrive by then are delivered by other members */
+#define KEPT_QUEUES 1024 /* up to this number empty queues are kept for the next event of their ID */
+#define BATCH_MAX 256    /* deliveries in one attempt, if the handler supports several */
 
 int64_t dispatch_now(const struct kap_dispatch *d)
 {
     return kap_clock_mono(d->opts.clock);
 }
 
-int64_t dispatch_wall(const struct kap_dispatch *d, int64_t mono_ns)
+int64_t dispatch_to_wall(const struct kap_dispatch *d, int64_t mono_ns)
 {
     return mono_ns + kap_clock_wall(d->opts.clock) - dispatch_now(d);
 }
 
 /* --- times --- */
 
-static int wake_cmp(const void *a, const void *b)
+static int compare_wakeups(const void *a, const void *b)
 {
-    const struct wake *x = a, *y = b;
+    const struct wakeup *x = a, *y = b;
     if (x->at_ns != y->at_ns)
         return x->at_ns < y->at_ns ? -1 : 1;
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-static void wake_moved(void *item, size_t index)
+static void on_wakeup_moved(void *item, size_t index)
 {
-    ((struct wake *)item)->place = index + 1;
+    ((struct wakeup *)item)->heap_pos = index + 1;
 }
 
-void dispatch_wake_clear(struct kap_dispatch *d, struct wake *w)
+void dispatch_clear_wakeup(struct kap_dispatch *d, struct wakeup *w)
 {
-    if (w->place)
-        kap_heap_remove(&d->wakes, w->place - 1);
-    w->place = 0;
+    if (w->heap_pos)
+        kap_heap_remove(&d->wakeups, w->heap_pos - 1);
+    w->heap_pos = 0;
 }
 
-void dispatch_wake_set(struct kap_dispatch *d, struct wake *w, int64_t at_ns)
+void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns)
 {
-    dispatch_wake_clear(d, w);
+    dispatch_clear_wakeup(d, w);
     w->at_ns = at_ns;
     w->seq = ++d->seq;
-    kap_heap_push(&d->wakes, w);
+    kap_heap_push(&d->wakeups, w);
     if (at_ns < d->http_awake_ns)
         curl_multi_wakeup(d->multi);
 }
 
 /* --- lanes and queues, with the lock held --- */
 
-static int by_order(const void *a, const void *b)
+static int compare_by_order(const void *a, const void *b)
 {
-    const struct delivery *x = ((const struct queue *)a)->first, *y = ((const struct queue *)b)->first;
-    if (x->is_apart != y->is_apart)
-        return x->is_apart ? -1 : 1;
+    const struct delivery *x = ((const struct id_queue *)a)->first, *y = ((const struct id_queue *)b)->first;
+    if (x->is_sent_alone != y->is_sent_alone)
+        return x->is_sent_alone ? -1 : 1;
     if (x->order != y->order)
         return x->order < y->order ? -1 : 1;
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
 /* In order of readiness, so that each of them gets an attempt. */
-static int by_readiness(const void *a, const void *b)
+static int compare_by_readiness(const void *a, const void *b)
 {
-    const uint64_t x = ((const struct queue *)a)->ready_seq, y = ((const struct queue *)b)->ready_seq;
+    const uint64_t x = ((const struct id_queue *)a)->ready_seq, y = ((const struct id_queue *)b)->ready_seq;
     return x < y ? -1 : x > y;
 }
 
-static void ready_moved(void *item, size_t index)
+static void on_ready_queue_moved(void *item, size_t index)
 {
-    ((struct queue *)item)->ready_place = index + 1;
+    ((struct id_queue *)item)->ready_pos = index + 1;
 }
 
-static void add_lane_key(struct kap_buf *key, struct kap_str topic, struct kap_str handler)
+static void add_handler_key(struct kap_buf *key, struct kap_str topic, struct kap_str handler)
 {
     kap_buf_add(key, topic);
     kap_buf_addc(key, '\0');
     kap_buf_add(key, handler);
 }
 
-static struct lane *find_lane(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
+static struct handler_queue *find_handler_queue(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
-    struct lane *latest = d->latest;
+    struct handler_queue *latest = d->last_found;
     if (latest && kap_str_is(handler, latest->handler) && kap_str_is(topic, latest->topic))
         return latest;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    add_lane_key(&key, topic, handler);
-    return d->latest = kap_map_get(d->lanes, kap_buf_str(&key));
+    add_handler_key(&key, topic, handler);
+    return d->last_found = kap_map_get(d->handler_queues, kap_buf_str(&key));
 }
 
-static struct lane *lane_of(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
+static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
-    struct lane *l = find_lane(d, topic, handler);
-    if (l)
-        return l;
+    struct handler_queue *hq = find_handler_queue(d, topic, handler);
+    if (hq)
+        return hq;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    add_lane_key(&key, topic, handler);
-    l = d->latest = KAP_NEW(struct lane);
-    l->topic = kap_strndup(topic.p, topic.n);
-    l->handler = kap_strndup(handler.p, handler.n);
-    l->queues = kap_map_new();
-    kap_heap_init(&l->first.ready, by_order, ready_moved);
-    kap_heap_init(&l->again.ready, by_readiness, ready_moved);
-    l->wake.lane = l;
-    kap_map_put(d->lanes, kap_buf_str(&key), l);
-    return l;
+    add_handler_key(&key, topic, handler);
+    hq = d->last_found = KAP_NEW(struct handler_queue);
+    hq->topic = kap_strndup(topic.p, topic.n);
+    hq->handler = kap_strndup(handler.p, handler.n);
+    hq->queues = kap_map_new();
+    kap_heap_init(&hq->first_attempts.ready, compare_by_order, on_ready_queue_moved);
+    kap_heap_init(&hq->retries.ready, compare_by_readiness, on_ready_queue_moved);
+    hq->wakeup.handler_queue = hq;
+    kap_map_put(d->handler_queues, kap_buf_str(&key), hq);
+    return hq;
 }
 
-static struct queue *queue_of(struct kap_dispatch *d, struct lane *l, struct kap_str event_id)
+static struct id_queue *ensure_id_queue(struct kap_dispatch *d, struct handler_queue *hq, struct kap_str event_id)
 {
-    struct queue *q = kap_map_get(l->queues, event_id);
+    struct id_queue *q = kap_map_get(hq->queues, event_id);
     if (q)
         return q;
-    q = KAP_NEW(struct queue);
-    q->lane = l;
+    q = KAP_NEW(struct id_queue);
+    q->handler_queue = hq;
     q->last = &q->first;
-    q->wake.lane = l;
-    q->wake.queue = q;
-    kap_map_put(l->queues, event_id, q);
+    q->wakeup.handler_queue = hq;
+    q->wakeup.queue = q;
+    kap_map_put(hq->queues, event_id, q);
     d->nqueues++;
     return q;
 }
 
-static void queue_add(struct kap_dispatch *d, struct queue *q, const struct kap_dispatch_delivery *v, int64_t now_ns)
+static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const struct kap_dispatch_delivery *v,
+                            int64_t now_ns)
 {
-    struct delivery *del = q->spare_used ? KAP_NEW(struct delivery) : &q->spare;
-    q->spare_used = true;
+    struct delivery *del = q->is_embedded_used ? KAP_NEW(struct delivery) : &q->embedded;
+    q->is_embedded_used = true;
     *del = (struct delivery){ .ev = kap_event_ref(v->ev),
                               .order = v->order,
-                              .seq = ++d->deliveries,
-                              .failed = v->failed,
-                              .born_ns = v->born_ns ? v->born_ns : now_ns };
+                              .seq = ++d->delivery_seq,
+                              .earlier_failures = v->failed,
+                              .arrived_ns = v->arrived_ns ? v->arrived_ns : now_ns };
     *q->last = del;
     q->last = &del->next;
-    if (q->lane->pending++ == 0)
-        q->lane->waits_ns = dispatch_now(d);
+    if (q->handler_queue->pending++ == 0)
+        q->handler_queue->stuck_since_ns = dispatch_now(d);
 }
 
 /* Removes a delivery from the queue; returns its event, owned. */
-struct kap_event *dispatch_queue_remove(struct queue *q, struct delivery **at)
+struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at)
 {
     struct delivery *del = *at;
     struct kap_event *ev = del->ev;
     *at = del->next;
     if (!del->next)
         q->last = at;
-    if (del == &q->spare)
-        q->spare_used = false;
+    if (del == &q->embedded)
+        q->is_embedded_used = false;
     else
         kap_free(del);
-    q->lane->pending--;
+    q->handler_queue->pending--;
     return ev;
 }
 
-void dispatch_make_ready(struct kap_dispatch *d, struct queue *q)
+void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q)
 {
-    if (q->ready_place || q->running || !q->first)
+    if (q->ready_pos || q->is_running || !q->first)
         return;
-    q->track = q->attempts || q->first->failed ? &q->lane->again : &q->lane->first;
-    if (d->opts.single_messages && q->track == &q->lane->first && q->first->ev->level != KAP_LEVEL_OK)
-        q->first->is_apart |= kap_burst_is_apart(&q->lane->burst, q->first->ev->task, q->track->ready.n > 0,
-                                                 dispatch_now(d));
+    q->track = q->attempts || q->first->earlier_failures ? &q->handler_queue->retries
+                                                         : &q->handler_queue->first_attempts;
+    if (d->opts.single_messages && q->track == &q->handler_queue->first_attempts && q->first->ev->level != KAP_LEVEL_OK)
+        q->first->is_sent_alone |= kap_burst_should_send_alone(&q->handler_queue->burst, q->first->ev->task,
+                                                               q->track->ready.n > 0, dispatch_now(d));
     q->ready_seq = ++d->seq;
     kap_heap_push(&q->track->ready, q);
 }
 
-static void unready(struct queue *q)
+static void remove_from_track(struct id_queue *q)
 {
-    if (q->ready_place)
-        kap_heap_remove(&q->track->ready, q->ready_place - 1);
-    q->ready_place = 0;
+    if (q->ready_pos)
+        kap_heap_remove(&q->track->ready, q->ready_pos - 1);
+    q->ready_pos = 0;
 }
 
-static struct queue *take_ready(struct track *t)
+static struct id_queue *take_ready_queue(struct track *t)
 {
-    struct queue *q = kap_heap_pop(&t->ready);
-    q->ready_place = 0;
+    struct id_queue *q = kap_heap_pop(&t->ready);
+    q->ready_pos = 0;
     return q;
 }
 
-void dispatch_forget_failure(struct queue *q)
+void dispatch_forget_failure(struct id_queue *q)
 {
     kap_free(q->failure);
     q->failure = NULL;
 }
 
-static void drop_queue(struct kap_dispatch *d, struct queue *q, struct kap_str event_id)
+static void free_id_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id)
 {
-    unready(q);
+    remove_from_track(q);
     dispatch_forget_failure(q);
-    dispatch_wake_clear(d, &q->wake);
-    kap_map_del(q->lane->queues, event_id);
+    dispatch_clear_wakeup(d, &q->wakeup);
+    kap_map_del(q->handler_queue->queues, event_id);
     kap_free(q);
     d->nqueues--;
 }
 
 /* Frees an empty queue if there are many, as most event IDs have events only rarely. That goes on until the burst is over: its
  * last queues are spread over the heap, and each would keep a page in memory. */
-void dispatch_end_queue(struct kap_dispatch *d, struct queue *q, struct kap_str event_id)
+void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id)
 {
-    const bool has_many = d->nqueues > KEPT_QUEUES || q->lane->had_many_queues;
-    q->lane->had_many_queues = has_many && q->lane->pending > 0;
+    const bool has_many = d->nqueues > KEPT_QUEUES || q->handler_queue->had_many_queues;
+    q->handler_queue->had_many_queues = has_many && q->handler_queue->pending > 0;
     if (!q->failure && has_many)
-        drop_queue(d, q, event_id);
+        free_id_queue(d, q, event_id);
 }
 
-static void drop_lane(struct kap_dispatch *d, struct lane *l)
+static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
 {
     size_t i = 0;
     void *value;
     struct kap_str event_id;
-    while (kap_map_next(l->queues, &i, &event_id, &value)) {
-        struct queue *q = value;
+    while (kap_map_next(hq->queues, &i, &event_id, &value)) {
+        struct id_queue *q = value;
         while (q->first)
-            kap_event_unref(dispatch_queue_remove(q, &q->first));
-        drop_queue(d, q, event_id);
+            kap_event_unref(dispatch_remove_delivery(q, &q->first));
+        free_id_queue(d, q, event_id);
     }
-    dispatch_wake_clear(d, &l->wake);
-    kap_heap_done(&l->first.ready);
-    kap_heap_done(&l->again.ready);
-    kap_awaited_done(&l->awaited);
-    kap_map_free(l->queues);
-    kap_free(l->topic);
-    kap_free(l->handler);
-    kap_free(l);
+    dispatch_clear_wakeup(d, &hq->wakeup);
+    kap_heap_done(&hq->first_attempts.ready);
+    kap_heap_done(&hq->retries.ready);
+    kap_awaited_done(&hq->awaited);
+    kap_map_free(hq->queues);
+    kap_free(hq->topic);
+    kap_free(hq->handler);
+    kap_free(hq);
 }
 
 /* --- starting attempts --- */
 
-void dispatch_add_job(struct jobs *js, struct job *j)
+void dispatch_add_job(struct job_list *js, struct job *j)
 {
     j->next = NULL;
     *js->last = j;
     js->last = &j->next;
 }
 
-struct job *dispatch_take(struct jobs *js)
+struct job *dispatch_take_job(struct job_list *js)
 {
     struct job *j = js->first;
     if (!j)
@@ -256,76 +259,78 @@ struct job *dispatch_take(struct jobs *js)
     return j;
 }
 
-static void start_blocking(struct kap_dispatch *d, struct job *j)
+static void submit_to_pool(struct kap_dispatch *d, struct job *j)
 {
-    if (!dispatch_enter_share(d, j))
+    if (!dispatch_acquire_quota(d, j))
         return;
-    dispatch_add_job(&d->blocking, j);
-    const size_t takers = d->idle + d->seeking;
+    dispatch_add_job(&d->pool_jobs, j);
+    const size_t available_threads = d->idle_threads + d->finishing_threads;
     size_t waiting = 0;
-    for (const struct job *w = d->blocking.first; w && waiting <= takers; w = w->next)
+    for (const struct job *w = d->pool_jobs.first; w && waiting <= available_threads; w = w->next)
         waiting++;
-    if (waiting <= d->seeking)
+    if (waiting <= d->finishing_threads)
         return; /* an idle thread will take the job without a signal */
     pthread_t thread;
-    if (waiting > takers && d->threads < d->opts.threads &&
-        kap_thread_start(&thread, "handlers", dispatch_pool, d) == 0) {
+    if (waiting > available_threads && d->threads < d->opts.threads &&
+        kap_thread_start(&thread, "handlers", dispatch_run_pool_thread, d) == 0) {
         d->threads++;
         pthread_detach(thread);
     }
-    pthread_cond_signal(&d->work);
+    pthread_cond_signal(&d->job_queued);
 }
 
 /* Whether an earlier announced event has not arrived yet. */
-static bool is_preceded(const struct lane *l, const struct track *t)
+static bool awaits_earlier_event(const struct handler_queue *hq, const struct track *t)
 {
-    const struct queue *q = kap_heap_peek(&t->ready);
-    return l->in_order && t == &l->first && q && q->first->order > kap_awaited_first(&l->awaited);
+    const struct id_queue *q = kap_heap_peek(&t->ready);
+    return hq->sends_in_order && t == &hq->first_attempts && q && q->first->order > kap_awaited_first(&hq->awaited);
 }
 
 /* Starts up to `most` ready deliveries of a track as one job. Takes the reference h, which may be NULL. */
-static void start(struct kap_dispatch *d, struct lane *l, struct track *t, struct kap_handler *h, size_t most)
+static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, struct kap_handler *h,
+                      size_t max)
 {
-    size_t n = KAP_MIN(t->ready.n, most);
+    size_t n = KAP_MIN(t->ready.n, max);
     struct job *j = kap_alloc(sizeof *j + n * sizeof *j->attempts);
-    *j = (struct job){ .lane = l,
+    *j = (struct job){ .handler_queue = hq,
                        .handler = h,
                        .dispatch = d,
                        .began_ns = dispatch_now(d),
-                       .careful = d->caution.for_ns > 0 && dispatch_now(d) - l->answered_ns > PROVEN_NS };
-    if (is_preceded(l, t)) { /* the wait for it has timed out */
-        const struct queue *q = kap_heap_peek(&t->ready);
-        kap_awaited_skip(&l->awaited, q->first->order, dispatch_now(d));
+                       .needs_new_connection = d->reachability_rule.for_ns > 0 &&
+                                               dispatch_now(d) - hq->last_success_ns > RECENT_SUCCESS_NS };
+    if (awaits_earlier_event(hq, t)) { /* the wait for it has timed out */
+        const struct id_queue *q = kap_heap_peek(&t->ready);
+        kap_awaited_skip(&hq->awaited, q->first->order, dispatch_now(d));
     }
     for (size_t i = 0; i < n; i++) {
-        if (is_preceded(l, t)) {
+        if (awaits_earlier_event(hq, t)) {
             n = i;
             break;
         }
-        struct queue *q = take_ready(t);
-        if (q->failure && !dispatch_has_failed(q->failure, q->first)) { /* it is of an earlier event */
+        struct id_queue *q = take_ready_queue(t);
+        if (q->failure && !dispatch_is_failure_of(q->failure, q->first)) { /* it is of an earlier event */
             dispatch_forget_failure(q);
-            q->unsure = 0;
+            q->unsure_attempts = 0;
         }
-        q->running = true;
-        q->left = n > 1; /* a single delivery of a combined attempt cannot be cancelled */
+        q->is_running = true;
+        q->is_committed = n > 1; /* a single delivery of a combined attempt cannot be cancelled */
         q->attempts++;
-        j->attempts[i] = (struct attempt){ q, kap_event_ref(q->first->ev), q->attempts + q->first->failed,
-                                           q->first->born_ns };
+        j->attempts[i] = (struct attempt){ q, kap_event_ref(q->first->ev), q->attempts + q->first->earlier_failures,
+                                           q->first->arrived_ns };
     }
     j->n = n;
-    if (h && !atomic_load(&h->retired))
-        l->missing_ns = 0;
-    else if (l->missing_ns == 0)
-        l->missing_ns = dispatch_now(d);
-    l->running += n;
+    if (h && !atomic_load(&h->is_retired))
+        hq->missing_since_ns = 0;
+    else if (hq->missing_since_ns == 0)
+        hq->missing_since_ns = dispatch_now(d);
+    hq->running += n;
     t->running += n;
-    l->latest = t;
+    hq->latest_track = t;
     /* This is also used without a handler: the HTTP thread reports that it does not exist. */
     if (h && !h->type->build) {
-        start_blocking(d, j);
+        submit_to_pool(d, j);
     } else {
-        dispatch_add_job(&d->http, j);
+        dispatch_add_job(&d->http_jobs, j);
         curl_multi_wakeup(d->multi);
     }
 }
@@ -333,11 +338,11 @@ static void start(struct kap_dispatch *d, struct lane *l, struct track *t, struc
 /* The maximum number of deliveries in one attempt. */
 static size_t max_deliveries(const struct track *t, const struct kap_handler *h)
 {
-    return h && h->type->send_many && h->rate_limit <= 0 && t->failures < PAUSE_AFTER ? TOGETHER : 1;
+    return h && h->type->send_many && h->rate_limit <= 0 && t->failures < THROTTLE_AFTER_FAILURES ? BATCH_MAX : 1;
 }
 
 /* The maximum number of deliveries in progress. */
-static size_t limit_of(const struct kap_dispatch *d, const struct kap_handler *h)
+static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_handler *h)
 {
     if (h && h->concurrency)
         return h->concurrency;
@@ -348,32 +353,32 @@ static size_t limit_of(const struct kap_dispatch *d, const struct kap_handler *h
 
 /* When the rate limit allows the next attempt of the lane: a token bucket with the tokens of one second, at least
  * one. */
-static int64_t allowed_at(const struct kap_dispatch *d, struct lane *l, const struct kap_handler *h)
+static int64_t check_rate_limit(const struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h)
 {
     const int64_t now = dispatch_now(d);
     if (!h || h->rate_limit <= 0)
         return now;
-    const double most = h->rate_limit > 1 ? h->rate_limit : 1;
-    const double gained = l->filled_ns ? (double)(now - l->filled_ns) / (double)KAP_S * h->rate_limit : most;
-    l->tokens = KAP_MIN(l->tokens + gained, most);
-    l->filled_ns = now;
-    if (l->tokens >= 1)
+    const double capacity = h->rate_limit > 1 ? h->rate_limit : 1;
+    const double gained = hq->refilled_ns ? (double)(now - hq->refilled_ns) / (double)KAP_S * h->rate_limit : capacity;
+    hq->tokens = KAP_MIN(hq->tokens + gained, capacity);
+    hq->refilled_ns = now;
+    if (hq->tokens >= 1)
         return now;
-    return now + (int64_t)KAP_MIN((1 - l->tokens) / h->rate_limit * (double)KAP_S + 1, (double)KAP_HOUR);
+    return now + (int64_t)KAP_MIN((1 - hq->tokens) / h->rate_limit * (double)KAP_S + 1, (double)KAP_HOUR);
 }
 
 /* The earliest time at which a track may start an attempt. INT64_MAX: it has to wait for something other than time. */
-static int64_t ready_at(const struct lane *l, const struct track *t, size_t limit, int64_t now_ns)
+static int64_t get_earliest_start(const struct handler_queue *hq, const struct track *t, size_t limit, int64_t now_ns)
 {
-    const size_t share = t == &l->again ? KAP_MAX(limit / 2, (size_t)1) : limit;
-    if (t->ready.n == 0 || t->running >= (t->failures >= PAUSE_AFTER ? 1 : share))
+    const size_t track_limit = t == &hq->retries ? KAP_MAX(limit / 2, (size_t)1) : limit;
+    if (t->ready.n == 0 || t->running >= (t->failures >= THROTTLE_AFTER_FAILURES ? 1 : track_limit))
         return INT64_MAX;
-    int64_t at = t->failures >= PAUSE_AFTER ? t->retry_at_ns : 0;
-    const bool few = l->pending - l->running <= BACKLOG;
-    if (few && t == &l->first && (t->running || l->unconfirmed))
-        at = KAP_MAX(at, l->started_ns + HEAD_START_NS);
-    if (is_preceded(l, t))
-        at = KAP_MAX(at, l->awaited.since_ns + AWAIT_NS);
+    int64_t at = t->failures >= THROTTLE_AFTER_FAILURES ? t->retry_at_ns : 0;
+    const bool has_few_waiting = hq->pending - hq->running <= BACKLOG;
+    if (has_few_waiting && t == &hq->first_attempts && (t->running || hq->unconfirmed))
+        at = KAP_MAX(at, hq->first_attempt_ns + HEAD_START_NS);
+    if (awaits_earlier_event(hq, t))
+        at = KAP_MAX(at, hq->awaited.since_ns + AWAIT_NS);
     return KAP_MAX(at, now_ns);
 }
 
@@ -382,134 +387,137 @@ static int64_t ready_at(const struct lane *l, const struct track *t, size_t limi
 static bool combines_alerts(const struct kap_dispatch *d, const struct kap_handler *h)
 {
     return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many &&
-           !h->varies && !kap_handler_has_groups(h);
+           !h->has_option_templates && !kap_handler_has_groups(h);
 }
 
 /* The track that may start earlier. If both may start at the same time, they alternate. */
-static struct track *next_track(struct lane *l, size_t limit, int64_t now_ns, int64_t *at_ns)
+static struct track *choose_track(struct handler_queue *hq, size_t limit, int64_t now_ns, int64_t *at_ns)
 {
-    const int64_t first = ready_at(l, &l->first, limit, now_ns), again = ready_at(l, &l->again, limit, now_ns);
-    *at_ns = KAP_MIN(first, again);
-    if (first == again)
-        return l->latest == &l->first ? &l->again : &l->first;
-    return first < again ? &l->first : &l->again;
+    const int64_t first = get_earliest_start(hq, &hq->first_attempts, limit, now_ns),
+                  retry = get_earliest_start(hq, &hq->retries, limit, now_ns);
+    *at_ns = KAP_MIN(first, retry);
+    if (first == retry)
+        return hq->latest_track == &hq->first_attempts ? &hq->retries : &hq->first_attempts;
+    return first < retry ? &hq->first_attempts : &hq->retries;
 }
 
 /* Starts one attempt, if one may start now. */
-static bool start_next(struct kap_dispatch *d, struct lane *l, struct kap_handler *h)
+static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, struct kap_handler *h)
 {
     int64_t at;
-    const size_t limit = limit_of(d, h);
-    if (l->running >= limit)
+    const size_t limit = get_concurrency(d, h);
+    if (hq->running >= limit)
         return false;
-    struct track *t = next_track(l, limit, dispatch_now(d), &at);
+    struct track *t = choose_track(hq, limit, dispatch_now(d), &at);
     if (at == INT64_MAX)
         return false;
-    at = KAP_MAX(KAP_MAX(at, l->asked_ns), allowed_at(d, l, h));
-    if (d->caution.for_ns)
-        at = KAP_MAX(at, l->held_ns);
+    at = KAP_MAX(KAP_MAX(at, hq->retry_after_ns), check_rate_limit(d, hq, h));
+    if (d->reachability_rule.for_ns)
+        at = KAP_MAX(at, hq->next_probe_ns);
     if (at > atomic_load(&d->lease_ns))
-        at = KAP_MAX(at, dispatch_now(d) + LOOK_AGAIN_NS);
-    const struct delivery *next = ((const struct queue *)kap_heap_peek(&t->ready))->first;
-    const int64_t oldest_ns = next->born_ns;
-    const bool combines = combines_alerts(d, h) && !(next->is_apart && t == &l->first);
-    size_t most = max_deliveries(t, h);
+        at = KAP_MAX(at, dispatch_now(d) + LEASE_POLL_NS);
+    const struct delivery *next = ((const struct id_queue *)kap_heap_peek(&t->ready))->first;
+    const int64_t oldest_ns = next->arrived_ns;
+    const bool combines = combines_alerts(d, h) && !(next->is_sent_alone && t == &hq->first_attempts);
+    size_t max = max_deliveries(t, h);
     if (combines)
         at = KAP_MAX(at,
-                     kap_burst_next(&l->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &most));
+                     kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &max));
     if (dispatch_now(d) < at) {
-        dispatch_wake_set(d, &l->wake, at);
+        dispatch_set_wakeup(d, &hq->wakeup, at);
         return false;
     }
     if (combines)
-        kap_burst_sent(&l->burst, most, oldest_ns, dispatch_now(d));
-    l->tokens -= h && h->rate_limit > 0;
-    if (t == &l->first)
-        l->started_ns = dispatch_now(d);
-    start(d, l, t, h ? kap_handler_ref(h) : NULL, most);
+        kap_burst_note_sent(&hq->burst, max, oldest_ns, dispatch_now(d));
+    hq->tokens -= h && h->rate_limit > 0;
+    if (t == &hq->first_attempts)
+        hq->first_attempt_ns = dispatch_now(d);
+    start_job(d, hq, t, h ? kap_handler_ref(h) : NULL, max);
     return true;
 }
 
 /* Starts all attempts that the lane may start now. */
-void dispatch_pump(struct kap_dispatch *d, struct lane *l)
+void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq)
 {
-    if (d->stopping || l->first.ready.n + l->again.ready.n == 0)
+    if (d->is_stopping || hq->first_attempts.ready.n + hq->retries.ready.n == 0)
         return;
-    struct kap_handler *h = kap_topics_handler(d->opts.topics, kap_str(l->topic), kap_str(l->handler));
-    l->in_order = h && h->type->send_many;
-    while (start_next(d, l, h))
+    struct kap_handler *h = kap_topics_find_handler(d->opts.topics, kap_str(hq->topic), kap_str(hq->handler));
+    hq->sends_in_order = h && h->type->send_many;
+    while (try_start_job(d, hq, h))
         continue;
     kap_handler_unref(h);
 }
 
 /* --- events that must not be sent --- */
 
-bool dispatch_is_void(const struct kap_dispatch *d, const struct job *j)
+bool dispatch_is_obsolete(const struct kap_dispatch *d, const struct job *j)
 {
     bool wanted = false;
     for (size_t i = 0; i < j->n; i++)
-        wanted |= !j->attempts[i].queue->dropped;
+        wanted |= !j->attempts[i].queue->is_cancelled;
     return !wanted || dispatch_now(d) > atomic_load(&d->lease_ns);
 }
 
-bool dispatch_may_leave(void *job)
+bool dispatch_may_send(void *job)
 {
     struct job *j = job;
     struct kap_dispatch *d = j->dispatch;
     kap_lock(&d->lock);
     const int64_t now = dispatch_now(d);
-    const int64_t wait = j->left_ns ? 0 : kap_reachability_wait(&j->lane->reach, &d->caution, now);
-    j->held = wait > 0 || dispatch_is_void(d, j);
+    const int64_t wait = j->cleared_ns
+                             ? 0
+                             : kap_reachability_wait(&j->handler_queue->reachability, &d->reachability_rule, now);
+    j->is_send_denied = wait > 0 || dispatch_is_obsolete(d, j);
     if (wait > 0)
-        j->lane->held_ns = now + wait;
-    if (!j->held && !j->left_ns) {
-        j->left_ns = now;
+        j->handler_queue->next_probe_ns = now + wait;
+    if (!j->is_send_denied && !j->cleared_ns) {
+        j->cleared_ns = now;
         for (size_t i = 0; i < j->n; i++)
-            j->attempts[i].queue->left = true;
+            j->attempts[i].queue->is_committed = true;
     }
     kap_unlock(&d->lock);
-    return !j->held;
+    return !j->is_send_denied;
 }
 
-void dispatch_put_back(struct kap_dispatch *d, struct job *j)
+void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
 {
-    struct lane *l = j->lane;
+    struct handler_queue *hq = j->handler_queue;
     for (size_t i = 0; i < j->n; i++) {
-        struct queue *q = j->attempts[i].queue;
-        q->running = false;
-        l->running--;
+        struct id_queue *q = j->attempts[i].queue;
+        q->is_running = false;
+        hq->running--;
         q->track->running--;
         q->attempts--;
-        if (q->dropped) {
-            q->attempts = q->unsure = 0;
-            kap_event_unref(dispatch_queue_remove(q, &q->first));
+        if (q->is_cancelled) {
+            q->attempts = q->unsure_attempts = 0;
+            kap_event_unref(dispatch_remove_delivery(q, &q->first));
         }
-        q->dropped = false;
+        q->is_cancelled = false;
         if (q->first)
             dispatch_make_ready(d, q);
         else
-            dispatch_end_queue(d, q, j->attempts[i].ev->id);
+            dispatch_release_queue(d, q, j->attempts[i].ev->id);
     }
-    dispatch_drop(j);
-    dispatch_pump(d, l);
+    dispatch_free_job(j);
+    dispatch_start_jobs(d, hq);
 }
 
 /* --- timers, for the HTTP thread --- */
 
-int dispatch_run_wakes(struct kap_dispatch *d)
+int dispatch_run_wakeups(struct kap_dispatch *d)
 {
     int pause_ms = 1000;
-    struct wake *w;
-    while ((w = kap_heap_peek(&d->wakes))) {
+    struct wakeup *w;
+    while ((w = kap_heap_peek(&d->wakeups))) {
         const int64_t left_ns = w->at_ns - dispatch_now(d);
         if (left_ns > 0) {
             pause_ms = (int)KAP_MIN(left_ns / KAP_MS + 1, pause_ms);
             break;
         }
-        dispatch_wake_clear(d, w);
+        dispatch_clear_wakeup(d, w);
         if (w->queue)
             dispatch_make_ready(d, w->queue);
-        dispatch_pump(d, w->lane);
+        dispatch_start_jobs(d, w->handler_queue);
     }
     d->http_awake_ns = dispatch_now(d) + pause_ms * KAP_MS;
     return pause_ms;
@@ -543,24 +551,24 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     atomic_init(&d->lease_ns, INT64_MAX);
     kap_random_seed(&d->random, d->opts.seed);
     kap_mutex_init(&d->lock, "notify/dispatch");
-    pthread_cond_init(&d->work, NULL);
-    pthread_cond_init(&d->gone, NULL);
-    d->lanes = kap_map_new();
-    d->shares = kap_map_new();
-    kap_heap_init(&d->wakes, wake_cmp, wake_moved);
-    d->http.last = &d->http.first;
-    d->blocking.last = &d->blocking.first;
+    pthread_cond_init(&d->job_queued, NULL);
+    pthread_cond_init(&d->thread_ended, NULL);
+    d->handler_queues = kap_map_new();
+    d->quotas = kap_map_new();
+    kap_heap_init(&d->wakeups, compare_wakeups, on_wakeup_moved);
+    d->http_jobs.last = &d->http_jobs.first;
+    d->pool_jobs.last = &d->pool_jobs.first;
     curl_global_init(CURL_GLOBAL_DEFAULT);
     d->multi = curl_multi_init();
-    kap_thread_start(&d->http_thread, "handlers http", dispatch_http, d);
+    kap_thread_start(&d->http_thread, "handlers http", dispatch_run_http_thread, d);
     return d;
 }
 
-void dispatch_drop(struct job *j)
+void dispatch_free_job(struct job *j)
 {
     kap_http_send_free(j->http);
     kap_handler_unref(j->handler);
-    kap_buf_done(&j->said);
+    kap_buf_done(&j->sent_text);
     for (size_t i = 0; i < j->n; i++)
         kap_event_unref(j->attempts[i].ev);
     kap_free(j);
@@ -569,13 +577,13 @@ void dispatch_drop(struct job *j)
 void kap_dispatch_stop(struct kap_dispatch *d)
 {
     kap_lock(&d->lock);
-    const bool was_stopped = d->stopping;
-    d->stopping = true;
-    atomic_store(&d->ends, true);
-    pthread_cond_broadcast(&d->work);
+    const bool was_stopped = d->is_stopping;
+    d->is_stopping = true;
+    atomic_store(&d->stop_flag, true);
+    pthread_cond_broadcast(&d->job_queued);
     curl_multi_wakeup(d->multi);
     while (d->threads)
-        kap_cond_wait(&d->gone, &d->lock);
+        kap_cond_wait(&d->thread_ended, &d->lock);
     kap_unlock(&d->lock);
     if (!was_stopped)
         kap_thread_join(d->http_thread);
@@ -586,19 +594,19 @@ void kap_dispatch_free(struct kap_dispatch *d)
     if (!d)
         return;
     kap_dispatch_stop(d);
-    dispatch_drop_transfers(d);
-    for (struct job *j; (j = dispatch_take(&d->http));)
-        dispatch_drop(j);
-    dispatch_drop_shares(d);
+    dispatch_free_transfers(d);
+    for (struct job *j; (j = dispatch_take_job(&d->http_jobs));)
+        dispatch_free_job(j);
+    dispatch_free_quotas(d);
     size_t i = 0;
     void *value;
-    while (kap_map_next(d->lanes, &i, NULL, &value))
-        drop_lane(d, value);
-    kap_map_free(d->lanes);
-    kap_heap_done(&d->wakes);
+    while (kap_map_next(d->handler_queues, &i, NULL, &value))
+        free_handler_queue(d, value);
+    kap_map_free(d->handler_queues);
+    kap_heap_done(&d->wakeups);
     curl_multi_cleanup(d->multi);
-    pthread_cond_destroy(&d->gone);
-    pthread_cond_destroy(&d->work);
+    pthread_cond_destroy(&d->thread_ended);
+    pthread_cond_destroy(&d->job_queued);
     kap_mutex_destroy(&d->lock);
     kap_free(d);
 }
@@ -610,34 +618,34 @@ void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct ka
     kap_buf_addc(&key, '\0');
     kap_buf_add(&key, handler);
     kap_lock(&d->lock);
-    struct lane *l = kap_map_get(d->lanes, kap_buf_str(&key));
-    if (l && l->pending == 0 && l->running == 0 && l->unconfirmed == 0) {
-        if (d->latest == l)
-            d->latest = NULL;
-        kap_map_del(d->lanes, kap_buf_str(&key));
-        drop_lane(d, l);
+    struct handler_queue *hq = kap_map_get(d->handler_queues, kap_buf_str(&key));
+    if (hq && hq->pending == 0 && hq->running == 0 && hq->unconfirmed == 0) {
+        if (d->last_found == hq)
+            d->last_found = NULL;
+        kap_map_del(d->handler_queues, kap_buf_str(&key));
+        free_handler_queue(d, hq);
     }
     kap_unlock(&d->lock);
 }
 
-struct lanes { /* the lanes that a call has changed, each once */
-    struct lane **v;
+struct touched_queues { /* the lanes that a call has changed, each once */
+    struct handler_queue **v;
     size_t n, cap;
 };
 
-static struct lane *touch_lane(struct kap_dispatch *d, struct lanes *touched, struct kap_str topic,
-                               struct kap_str handler)
+static struct handler_queue *touch_handler_queue(struct kap_dispatch *d, struct touched_queues *touched,
+                                                 struct kap_str topic, struct kap_str handler)
 {
-    struct lane *l = lane_of(d, topic, handler);
-    if (!l->touched) {
+    struct handler_queue *hq = ensure_handler_queue(d, topic, handler);
+    if (!hq->is_touched) {
         KAP_GROW(touched->v, touched->cap, touched->n + 1);
-        touched->v[touched->n++] = l;
-        l->touched = true;
+        touched->v[touched->n++] = hq;
+        hq->is_touched = true;
     }
-    return l;
+    return hq;
 }
 
-static bool is_same(const struct kap_event *a, const struct kap_event *b)
+static bool is_same_event(const struct kap_event *a, const struct kap_event *b)
 {
     return a == b || ((a->key[0] || a->key[1]) && a->key[0] == b->key[0] && a->key[1] == b->key[1]);
 }
@@ -645,44 +653,44 @@ static bool is_same(const struct kap_event *a, const struct kap_event *b)
 void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_delivery *v, size_t n,
                            const struct kap_dispatch_outcome *confirmed, size_t nconfirmed)
 {
-    struct lanes touched = { 0 };
+    struct touched_queues touched = { 0 };
     kap_lock(&d->lock);
-    const int64_t came_ns = dispatch_now(d);
+    const int64_t now_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
-        struct lane *l = touch_lane(d, &touched, v[i].ev->topic, v[i].handler);
-        struct queue *q = queue_of(d, l, v[i].ev->id);
+        struct handler_queue *hq = touch_handler_queue(d, &touched, v[i].ev->topic, v[i].handler);
+        struct id_queue *q = ensure_id_queue(d, hq, v[i].ev->id);
         /* The event is queued again while its earlier delivery makes an attempt, or waits for the next one. That delivery
          * is enough. */
-        if (q->first && is_same(q->first->ev, v[i].ev))
-            q->dropped = false;
+        if (q->first && is_same_event(q->first->ev, v[i].ev))
+            q->is_cancelled = false;
         else
-            queue_add(d, q, &v[i], came_ns);
-        kap_awaited_came(&l->awaited, v[i].order, came_ns);
-        if (!q->wake.place) /* otherwise its first delivery waits for a retry */
+            append_delivery(d, q, &v[i], now_ns);
+        kap_awaited_remove(&hq->awaited, v[i].order, now_ns);
+        if (!q->wakeup.heap_pos) /* otherwise its first delivery waits for a retry */
             dispatch_make_ready(d, q);
     }
     for (size_t i = 0; i < nconfirmed; i++) {
-        struct lane *l = touch_lane(d, &touched, confirmed[i].ev->topic, confirmed[i].handler);
-        if (l->unconfirmed > 0)
-            l->unconfirmed--;
+        struct handler_queue *hq = touch_handler_queue(d, &touched, confirmed[i].ev->topic, confirmed[i].handler);
+        if (hq->unconfirmed > 0)
+            hq->unconfirmed--;
     }
     for (size_t i = 0; i < touched.n; i++) {
-        touched.v[i]->touched = false;
-        dispatch_pump(d, touched.v[i]);
+        touched.v[i]->is_touched = false;
+        dispatch_start_jobs(d, touched.v[i]);
     }
     kap_unlock(&d->lock);
     kap_free((void *)touched.v);
 }
 
-void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_place *v, size_t n)
+void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_position *v, size_t n)
 {
     kap_lock(&d->lock);
     const int64_t now_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
-        struct lane *l = lane_of(d, v[i].topic, v[i].handler);
-        if (l->pending == 0 && now_ns - l->awaited.since_ns > FORGET_NS)
-            kap_awaited_skip(&l->awaited, v[i].order, now_ns);
-        kap_awaited_add(&l->awaited, v[i].order, now_ns);
+        struct handler_queue *hq = ensure_handler_queue(d, v[i].topic, v[i].handler);
+        if (hq->pending == 0 && now_ns - hq->awaited.since_ns > ANNOUNCEMENT_TTL_NS)
+            kap_awaited_skip(&hq->awaited, v[i].order, now_ns);
+        kap_awaited_add(&hq->awaited, v[i].order, now_ns);
     }
     kap_unlock(&d->lock);
 }
@@ -696,54 +704,54 @@ void kap_dispatch_send(struct kap_dispatch *d, struct kap_event *ev, struct kap_
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler)
 {
     kap_lock(&d->lock);
-    struct lane *l = lane_of(d, ev->topic, handler);
-    struct queue *q = kap_map_get(l->queues, ev->id);
+    struct handler_queue *hq = ensure_handler_queue(d, ev->topic, handler);
+    struct id_queue *q = kap_map_get(hq->queues, ev->id);
     struct delivery **at = q ? &q->first : NULL;
-    while (at && *at && !is_same((*at)->ev, ev))
+    while (at && *at && !is_same_event((*at)->ev, ev))
         at = &(*at)->next;
-    const bool runs = at && *at && q->running && *at == q->first;
-    const bool found = at && *at && !(runs && (q->left || q->dropped));
-    if (found && runs) {
-        q->dropped = d->cuts = true;
+    const bool is_running = at && *at && q->is_running && *at == q->first;
+    const bool can_cancel = at && *at && !(is_running && (q->is_committed || q->is_cancelled));
+    if (can_cancel && is_running) {
+        q->is_cancelled = d->has_cancelled_jobs = true;
         curl_multi_wakeup(d->multi);
-    } else if (found) {
+    } else if (can_cancel) {
         if (at == &q->first) {
             q->attempts = 0; /* the failure is kept, as the event may be queued again */
-            dispatch_wake_clear(d, &q->wake);
+            dispatch_clear_wakeup(d, &q->wakeup);
         }
-        unready(q);
-        struct kap_event *taken = dispatch_queue_remove(q, at);
+        remove_from_track(q);
+        struct kap_event *taken = dispatch_remove_delivery(q, at);
         if (q->failure)
             d->has_cancelled_failures = true;
         if (!q->first && !q->failure)
-            drop_queue(d, q, taken->id);
-        else if (!q->wake.place)
+            free_id_queue(d, q, taken->id);
+        else if (!q->wakeup.heap_pos)
             dispatch_make_ready(d, q);
         kap_event_unref(taken);
-        dispatch_pump(d, l);
+        dispatch_start_jobs(d, hq);
     }
     kap_unlock(&d->lock);
-    return found;
+    return can_cancel;
 }
 
-void kap_dispatch_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
+void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
 {
     if (!atomic_load_explicit(&d->has_cancelled_failures, memory_order_relaxed))
         return;
     kap_lock(&d->lock);
-    const struct lane *l = find_lane(d, topic, handler);
-    struct queue *q = l ? kap_map_get(l->queues, id) : NULL;
-    if (q && !q->first && !q->running)
-        drop_queue(d, q, id);
+    const struct handler_queue *hq = find_handler_queue(d, topic, handler);
+    struct id_queue *q = hq ? kap_map_get(hq->queues, id) : NULL;
+    if (q && !q->first && !q->is_running)
+        free_id_queue(d, q, id);
     kap_unlock(&d->lock);
 }
 
-void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *caution)
+void kap_dispatch_set_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *rule)
 {
     atomic_store(&d->lease_ns, until_ns);
-    if (memcmp(&d->caution, caution, sizeof *caution) == 0) /* only this thread changes it */
+    if (memcmp(&d->reachability_rule, rule, sizeof *rule) == 0) /* only this thread changes it */
         return;
     kap_lock(&d->lock);
-    d->caution = *caution;
+    d->reachability_rule = *rule;
     kap_unlock(&d->lock);
 }

@@ -34,24 +34,24 @@ struct kap_dispatch_outcome {
     struct kap_event *ev;   /* borrowed for the call */
     struct kap_str handler; /* valid until the dispatcher is freed */
     enum kap_verdict verdict;
-    const char *error; /* NULL with KAP_SENT; borrowed for the call */
-    unsigned attempts; /* at this event, including the latest */
-    int64_t born_ns;   /* when the event arrived, wall clock */
-    bool is_late;      /* it may have arrived after deliveries of other members */
-    bool is_unreached; /* with KAP_RETRY: the attempt has waited long, and the endpoint has not got the event */
+    const char *error;  /* NULL with KAP_SENT; borrowed for the call */
+    unsigned attempts;  /* at this event, including the latest */
+    int64_t arrived_ns; /* when the event arrived, wall clock */
+    bool is_late;       /* it may have arrived after deliveries of other members */
+    bool is_unreached;  /* with KAP_RETRY: the attempt has waited long, and the endpoint has not got the event */
 };
 /* Outcomes of one attempt, which several deliveries may have shared. */
 typedef void (*kap_dispatch_done_fn)(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);
 
 /* The result of an attempt, which several deliveries may have shared. Everything is borrowed for the call. */
-struct kap_dispatch_try {
+struct kap_dispatch_attempt {
     const struct kap_dispatch_outcome *outcomes;
     size_t n;
-    const char *kind;      /* of the handler; NULL: there is none */
-    bool to_people;        /* a notification, also one of a service that notifies people; not a log or a program */
-    int64_t took_ns;       /* the attempt */
-    long status;           /* of the HTTP answer; 0: there was none */
-    struct kap_str answer; /* its body */
+    const char *kind;        /* of the handler; NULL: there is none */
+    bool notifies_people;    /* a notification, also one of a service that notifies people; not a log or a program */
+    int64_t took_ns;         /* the attempt */
+    long status;             /* of the HTTP answer; 0: there was none */
+    struct kap_str response; /* its body */
     struct kap_sent sent;
 };
 
@@ -61,11 +61,12 @@ struct kap_dispatch_options {
     uint64_t seed;                 /* of the jitter */
     kap_dispatch_done_fn done;
     void *ctx;
-    void (*tried)(void *ctx, const struct kap_dispatch_try *t); /* called before done(), in the same way; may be NULL */
+    void (*on_attempt)(void *ctx,
+                       const struct kap_dispatch_attempt *t); /* called before done(), in the same way; may be NULL */
     /* Appends what several alerts have in common, for a message about all of them; may be NULL. True: those that are not
      * OK belong to one incident. */
     bool (*describe)(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
-    bool confirm; /* kap_dispatch_send_all() will confirm each outcome */
+    bool confirms_outcomes; /* kap_dispatch_send_all() will confirm each outcome */
     /* Limits; 0: the default. */
     unsigned http_per_handler;     /* requests under way at one handler (8) */
     unsigned blocking_per_handler; /* of handlers that do not use HTTP (2) */
@@ -93,25 +94,25 @@ struct kap_dispatch_delivery {
     struct kap_event *ev;
     struct kap_str handler;
     uint64_t order;
-    unsigned failed; /* earlier attempts */
-    int64_t born_ns; /* when the event arrived, monotonic clock; 0: now */
+    unsigned failed;    /* earlier attempts */
+    int64_t arrived_ns; /* when the event arrived, monotonic clock; 0: now */
 };
-/* Queues several deliveries. With the option `confirm`, the call also confirms outcomes: all deliveries that follow
+/* Queues several deliveries. With the option `confirms_outcomes`, the call also confirms outcomes: all deliveries that follow
  * from them have been queued. Until then a handler with few deliveries does not get its next event, as an earlier one
  * may follow. */
 void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_delivery *v, size_t n,
                            const struct kap_dispatch_outcome *confirmed, size_t nconfirmed);
-struct kap_dispatch_place {
+struct kap_dispatch_position {
     struct kap_str topic, handler;
     uint64_t order;
 };
 /* Announces the positions of later deliveries. These may have to wait for earlier ones of their own event ID. */
-void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_place *v, size_t n);
+void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_position *v, size_t n);
 /* Cancels the delivery of exactly this event, unless it was already sent to the endpoint. False: there is nothing to
  * cancel. A cancelled delivery is not reported. For events that another member has delivered meanwhile. */
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler);
 /* A delivery has ended, on whichever member. The failure of a cancelled attempt at it is no longer listed. */
-void kap_dispatch_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
+void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
 
 enum kap_delivery_state {
     KAP_DELIVERY_WAITING,  /* no attempt was made yet */
@@ -129,19 +130,19 @@ struct kap_delivery_info { /* strings are borrowed for the call */
     const char *error; /* of the latest of them; "" */
 };
 /* Lists pending deliveries by handler, `most` of them at most. Returns the number of all. */
-size_t kap_dispatch_each(struct kap_dispatch *d, size_t most, void (*fn)(void *ctx, const struct kap_delivery_info *i),
+size_t kap_dispatch_each(struct kap_dispatch *d, size_t max, void (*fn)(void *ctx, const struct kap_delivery_info *i),
                          void *ctx);
 
 /* Sets the lease: events may be sent until then, by the clock of the options; INT64_MAX, the initial value: always.
  * After a pause of the process or a network partition nothing is sent before the member has contact with its cluster
  * again. Requests that no endpoint has accepted when the lease ends are cancelled. */
-void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *caution);
+void kap_dispatch_set_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *rule);
 
 struct kap_dispatch_stats { /* of one handler of one topic; strings are borrowed for the call */
     struct kap_str topic, handler;
     size_t pending, running;         /* deliveries waiting, attempts under way */
     uint64_t sent, failed, given_up; /* deliveries, attempts, deliveries */
-    bool open;                       /* the circuit: the handler is presumed down */
+    bool is_down;                    /* the circuit: the handler is presumed down */
     int64_t stuck_ns;                /* how long it has had pending deliveries without a success */
     int64_t failing_ns;              /* how long all attempts have failed; 0: the latest one succeeded */
     const char *error;               /* of the latest failed attempt; "" */

@@ -4,12 +4,12 @@
 
 #include "base/mem.h"
 
-enum { SHARES = 8 }; /* So many servers must hang, each with a full share, until the pool is used up. */
+enum { QUOTA_DIVISOR = 8 }; /* So many servers must hang, each with a full share, until the pool is used up. */
 
-struct share {
+struct quota {
     uint64_t server;
     unsigned admitted;
-    struct jobs waiting;
+    struct job_list waiting;
 };
 
 /* Kinds without one of these options have one server. */
@@ -30,38 +30,38 @@ static struct kap_str make_key(const uint64_t *server)
     return kap_strn((const char *)server, sizeof *server);
 }
 
-bool dispatch_enter_share(struct kap_dispatch *d, struct job *j)
+bool dispatch_acquire_quota(struct kap_dispatch *d, struct job *j)
 {
     const uint64_t server = identify_server(j->handler);
-    struct share *s = kap_map_get(d->shares, make_key(&server));
-    if (!s) {
-        s = KAP_NEW(struct share);
-        *s = (struct share){ .server = server, .waiting.last = &s->waiting.first };
-        kap_map_put(d->shares, make_key(&server), s);
+    struct quota *q = kap_map_get(d->quotas, make_key(&server));
+    if (!q) {
+        q = KAP_NEW(struct quota);
+        *q = (struct quota){ .server = server, .waiting.last = &q->waiting.first };
+        kap_map_put(d->quotas, make_key(&server), q);
     }
-    j->share = s;
-    if (s->admitted * SHARES >= d->opts.threads && s->admitted >= j->handler->concurrency) {
-        dispatch_add_job(&s->waiting, j);
+    j->quota = q;
+    if (q->admitted * QUOTA_DIVISOR >= d->opts.threads && q->admitted >= j->handler->concurrency) {
+        dispatch_add_job(&q->waiting, j);
         return false;
     }
-    s->admitted++;
+    q->admitted++;
     return true;
 }
 
-void dispatch_leave_share(struct kap_dispatch *d, const struct job *j)
+void dispatch_release_quota(struct kap_dispatch *d, const struct job *j)
 {
-    struct share *s = j->share;
-    if (s->waiting.first)
-        dispatch_add_job(&d->blocking, dispatch_take(&s->waiting));
-    else if (--s->admitted == 0)
-        kap_free(kap_map_del(d->shares, make_key(&s->server)));
+    struct quota *q = j->quota;
+    if (q->waiting.first)
+        dispatch_add_job(&d->pool_jobs, dispatch_take_job(&q->waiting));
+    else if (--q->admitted == 0)
+        kap_free(kap_map_del(d->quotas, make_key(&q->server)));
 }
 
-void dispatch_drop_shares(struct kap_dispatch *d)
+void dispatch_free_quotas(struct kap_dispatch *d)
 {
-    for (struct job *j; (j = dispatch_take(&d->blocking));) {
-        dispatch_leave_share(d, j);
-        dispatch_drop(j);
+    for (struct job *j; (j = dispatch_take_job(&d->pool_jobs));) {
+        dispatch_release_quota(d, j);
+        dispatch_free_job(j);
     }
-    kap_map_free(d->shares);
+    kap_map_free(d->quotas);
 }

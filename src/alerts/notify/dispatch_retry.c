@@ -9,12 +9,12 @@
 #include "base/timeouts.h"
 
 /* The longest pause if the endpoint does answer, as it may accept the next event. */
-#define ANSWERED_PAUSE_NS KAP_S
+#define RESPONDING_PAUSE_NS KAP_S
 #define UNSURE_ATTEMPTS 5           /* of an event that may have arrived */
 #define UNSURE_PAUSE_NS (4 * KAP_S) /* after the first of these attempts; four times as long after each further one */
 
 /* Exponential backoff: half of the pause is fixed, the other half is random. */
-static int64_t backoff(struct kap_dispatch *d, unsigned failures)
+static int64_t compute_backoff(struct kap_dispatch *d, unsigned failures)
 {
     int64_t pause = d->opts.backoff_min_ns;
     for (unsigned i = 1; i < failures && pause < d->opts.backoff_max_ns; i++)
@@ -24,7 +24,7 @@ static int64_t backoff(struct kap_dispatch *d, unsigned failures)
 }
 
 /* Stores the error of the latest attempt. */
-static void note_failure(const struct kap_dispatch *d, struct queue *q, const char *error)
+static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const char *error)
 {
     const size_t size = strlen(error) + 1;
     const struct delivery *del = q->first;
@@ -32,14 +32,14 @@ static void note_failure(const struct kap_dispatch *d, struct queue *q, const ch
     q->failure = kap_alloc(sizeof *q->failure + size);
     *q->failure = (struct failure){ .level = del->ev->level,
                                     .time_ns = del->ev->time_ns,
-                                    .born_ns = del->born_ns,
+                                    .arrived_ns = del->arrived_ns,
                                     .at_ns = dispatch_now(d),
-                                    .failed = q->attempts + del->failed };
+                                    .failed = q->attempts + del->earlier_failures };
     memcpy(q->failure->error, error, size);
 }
 
-static void log_failure(const struct lane *l, const struct kap_event *ev, unsigned attempts, enum kap_verdict verdict,
-                        const char *error)
+static void log_failure(const struct handler_queue *hq, const struct kap_event *ev, unsigned attempts,
+                        enum kap_verdict verdict, const char *error)
 {
     /* Logs attempts 1, 2, 4, 8 and so on. */
     if (verdict == KAP_RETRY && (attempts & (attempts - 1)) != 0)
@@ -47,113 +47,114 @@ static void log_failure(const struct lane *l, const struct kap_event *ev, unsign
     static struct kap_log_limit limits[2]; /* retries must not suppress messages about lost events */
     kap_log_limited(&limits[verdict == KAP_RETRY], KAP_LOG_ERROR, "alert",
                     verdict == KAP_RETRY ? "failed to deliver alert, will retry" : "failed to deliver alert, gave up",
-                    kap_kv_s("topic", l->topic), kap_kv_s("handler", l->handler), kap_kv_n("event", ev->id),
+                    kap_kv_s("topic", hq->topic), kap_kv_s("handler", hq->handler), kap_kv_n("event", ev->id),
                     kap_kv_i("attempt", attempts), kap_kv_s("err", error));
 }
 
 /* Ends the pauses of all deliveries in the lane. */
-static void ready_all(struct kap_dispatch *d, struct lane *l)
+static void end_backoffs(struct kap_dispatch *d, struct handler_queue *hq)
 {
     size_t i = 0;
     void *value;
-    while (kap_map_next(l->queues, &i, NULL, &value)) {
-        struct queue *q = value;
-        if (!q->wake.place || q->unsure)
+    while (kap_map_next(hq->queues, &i, NULL, &value)) {
+        struct id_queue *q = value;
+        if (!q->wakeup.heap_pos || q->unsure_attempts)
             continue;
-        dispatch_wake_clear(d, &q->wake);
+        dispatch_clear_wakeup(d, &q->wakeup);
         dispatch_make_ready(d, q);
     }
 }
 
-static void succeeded(struct kap_dispatch *d, struct lane *l)
+static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
 {
-    l->sent++;
-    l->waits_ns = l->answered_ns = dispatch_now(d);
-    l->failing_ns = 0;
-    if (l->is_down)
-        kap_log(KAP_LOG_INFO, "alert", "handler works again", kap_kv_s("topic", l->topic),
-                kap_kv_s("handler", l->handler), kap_kv_i("pending", (int64_t)l->pending));
-    if (l->first.failures >= PAUSE_AFTER || l->again.failures >= PAUSE_AFTER)
-        ready_all(d, l);
-    l->is_down = false;
-    l->first.failures = l->again.failures = 0;
+    hq->sent++;
+    hq->stuck_since_ns = hq->last_success_ns = dispatch_now(d);
+    hq->failing_since_ns = 0;
+    if (hq->is_down)
+        kap_log(KAP_LOG_INFO, "alert", "handler works again", kap_kv_s("topic", hq->topic),
+                kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending));
+    if (hq->first_attempts.failures >= THROTTLE_AFTER_FAILURES || hq->retries.failures >= THROTTLE_AFTER_FAILURES)
+        end_backoffs(d, hq);
+    hq->is_down = false;
+    hq->first_attempts.failures = hq->retries.failures = 0;
 }
 
 /* Repeated rejections of one event do not mean that the handler is down. Rejections of several events do, and so do
  * attempts without an answer. */
-static void failed(struct kap_dispatch *d, struct lane *l, struct track *t, const char *error, bool answered)
+static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, const char *error,
+                               bool has_response)
 {
     t->failures++;
-    l->failed_ns = dispatch_now(d);
-    if (l->failing_ns == 0)
-        l->failing_ns = l->failed_ns;
-    if (t->failures >= PAUSE_AFTER) {
-        const int64_t pause = backoff(d, t->failures - PAUSE_AFTER + 1);
-        t->retry_at_ns = dispatch_now(d) + (answered ? KAP_MIN(pause, ANSWERED_PAUSE_NS) : pause);
+    hq->last_failure_ns = dispatch_now(d);
+    if (hq->failing_since_ns == 0)
+        hq->failing_since_ns = hq->last_failure_ns;
+    if (t->failures >= THROTTLE_AFTER_FAILURES) {
+        const int64_t pause = compute_backoff(d, t->failures - THROTTLE_AFTER_FAILURES + 1);
+        t->retry_at_ns = dispatch_now(d) + (has_response ? KAP_MIN(pause, RESPONDING_PAUSE_NS) : pause);
     }
-    if (l->is_down || t->failures < PAUSE_AFTER || (answered && t == &l->again))
+    if (hq->is_down || t->failures < THROTTLE_AFTER_FAILURES || (has_response && t == &hq->retries))
         return;
-    l->is_down = true;
-    kap_log(KAP_LOG_WARN, "alert", "handler is presumed down", kap_kv_s("topic", l->topic),
-            kap_kv_s("handler", l->handler), kap_kv_i("pending", (int64_t)l->pending), kap_kv_s("err", error));
+    hq->is_down = true;
+    kap_log(KAP_LOG_WARN, "alert", "handler is presumed down", kap_kv_s("topic", hq->topic),
+            kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending), kap_kv_s("err", error));
 }
 
 /* `asked_ns`: how long the endpoint wants no further attempt; 0: not specified. */
-static void finish_attempt(struct kap_dispatch *d, struct lane *l, const struct attempt *a, enum kap_verdict verdict,
-                           int64_t asked_ns, const char *error, bool answered)
+static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, const struct attempt *a,
+                           enum kap_verdict verdict, int64_t retry_after_ns, const char *error, bool has_response)
 {
-    struct queue *q = a->queue;
-    const int64_t pause_ns = q->unsure ? UNSURE_PAUSE_NS << 2 * (q->unsure - 1) : asked_ns;
-    if (asked_ns > 0)
-        l->asked_ns = KAP_MAX(l->asked_ns, dispatch_now(d) + asked_ns);
-    q->running = false;
-    l->running--;
+    struct id_queue *q = a->queue;
+    const int64_t pause_ns = q->unsure_attempts ? UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1) : retry_after_ns;
+    if (retry_after_ns > 0)
+        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns, dispatch_now(d) + retry_after_ns);
+    q->is_running = false;
+    hq->running--;
     q->track->running--;
-    l->unconfirmed += d->opts.confirm;
+    hq->unconfirmed += d->opts.confirms_outcomes;
     if (verdict == KAP_SENT) {
-        succeeded(d, l);
+        note_success(d, hq);
     } else {
-        l->failed++;
-        snprintf(l->error, sizeof l->error, "%s", error);
-        log_failure(l, a->ev, q->attempts + q->first->failed, verdict, error);
+        hq->failed++;
+        snprintf(hq->error, sizeof hq->error, "%s", error);
+        log_failure(hq, a->ev, q->attempts + q->first->earlier_failures, verdict, error);
         if (verdict == KAP_RETRY) /* otherwise the endpoint is not the cause */
-            failed(d, l, q->track, error, answered);
+            note_track_failure(d, hq, q->track, error, has_response);
     }
     if (verdict == KAP_RETRY) {
         note_failure(d, q, error);
-        dispatch_wake_set(d, &q->wake, dispatch_now(d) + KAP_MAX(pause_ns, backoff(d, q->attempts)));
+        dispatch_set_wakeup(d, &q->wakeup, dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
         return;
     }
-    l->given_up += verdict == KAP_GIVE_UP;
-    q->attempts = q->unsure = 0;
+    hq->given_up += verdict == KAP_GIVE_UP;
+    q->attempts = q->unsure_attempts = 0;
     dispatch_forget_failure(q);
-    kap_event_unref(dispatch_queue_remove(q, &q->first)); /* the attempt has another reference */
+    kap_event_unref(dispatch_remove_delivery(q, &q->first)); /* the attempt has another reference */
     if (q->first)
         dispatch_make_ready(d, q);
     else
-        dispatch_end_queue(d, q, a->ev->id);
+        dispatch_release_queue(d, q, a->ev->id);
 }
 
 /* Limits the retries of an event that may have arrived. */
-static enum kap_verdict settle(struct queue *q, enum kap_verdict verdict)
+static enum kap_verdict resolve_unsure(struct id_queue *q, enum kap_verdict verdict)
 {
     if (verdict != KAP_UNSURE)
         return verdict;
-    return ++q->unsure < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
+    return ++q->unsure_attempts < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
 }
 
-static bool is_long_missing(const struct kap_dispatch *d, const struct lane *l)
+static bool is_handler_gone(const struct kap_dispatch *d, const struct handler_queue *hq)
 {
-    return l->missing_ns && dispatch_now(d) - l->missing_ns >= d->opts.grace_ns;
+    return hq->missing_since_ns && dispatch_now(d) - hq->missing_since_ns >= d->opts.grace_ns;
 }
 
 static bool is_too_old(const struct kap_dispatch *d, const struct delivery *del)
 {
-    return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->born_ns >= d->opts.give_up_after_ns;
+    return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->arrived_ns >= d->opts.give_up_after_ns;
 }
 
 /* The strings of the result are in the buffers. */
-static struct kap_sent sent_by(const struct job *j, struct kap_buf *to, struct kap_buf *text)
+static struct kap_sent get_sent_content(const struct job *j, struct kap_buf *to, struct kap_buf *text)
 {
     const struct kap_http_send *http = j->http;
     if (http && http->out.url.n) {
@@ -162,8 +163,8 @@ static struct kap_sent sent_by(const struct job *j, struct kap_buf *to, struct k
         kap_sent_text(text, http->out.body, http->secrets);
         return (struct kap_sent){ .to = kap_buf_str(to), .text = kap_buf_str(text), .bytes = http->out.body.n };
     }
-    if (j->said_bytes)
-        return (struct kap_sent){ .text = kap_buf_str(&j->said), .bytes = j->said_bytes };
+    if (j->sent_bytes)
+        return (struct kap_sent){ .text = kap_buf_str(&j->sent_text), .bytes = j->sent_bytes };
     return (struct kap_sent){ .is_event = j->handler && j->handler->type->sends_event };
 }
 
@@ -171,17 +172,18 @@ static struct kap_sent sent_by(const struct job *j, struct kap_buf *to, struct k
 static void report_attempt(struct kap_dispatch *d, const struct job *j, const struct kap_dispatch_outcome *outcomes)
 {
     KAP_AUTO_BUF struct kap_buf to = { 0 }, text = { 0 };
-    const struct kap_dispatch_try t = { .outcomes = outcomes,
-                                        .n = j->n,
-                                        .kind = j->handler ? j->handler->type->kind : NULL,
-                                        .to_people = j->handler && j->handler->rules.deliver > KAP_DELIVER_ALL,
-                                        .took_ns = dispatch_now(d) - j->began_ns,
-                                        .status = j->http ? j->http->status : 0,
-                                        .answer = kap_is_shadow() ? KAP_STR(KAP_SHADOW_ANSWER)
-                                                  : j->http       ? kap_buf_str(&j->http->body)
-                                                                  : KAP_STR(""),
-                                        .sent = sent_by(j, &to, &text) };
-    d->opts.tried(d->opts.ctx, &t);
+    const struct kap_dispatch_attempt t = { .outcomes = outcomes,
+                                            .n = j->n,
+                                            .kind = j->handler ? j->handler->type->kind : NULL,
+                                            .notifies_people = j->handler &&
+                                                               j->handler->rules.deliver > KAP_DELIVER_ALL,
+                                            .took_ns = dispatch_now(d) - j->began_ns,
+                                            .status = j->http ? j->http->status : 0,
+                                            .response = kap_is_shadow() ? KAP_STR(KAP_SHADOW_RESPONSE)
+                                                        : j->http       ? kap_buf_str(&j->http->body)
+                                                                        : KAP_STR(""),
+                                            .sent = get_sent_content(j, &to, &text) };
+    d->opts.on_attempt(d->opts.ctx, &t);
 }
 
 /* Only for an HTTP request is it known when it has left. Any other attempt may have left at any time until its end. */
@@ -190,44 +192,44 @@ static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
     if (j->http)
         return j->http->is_late;
     const int64_t now_ns = dispatch_now(d);
-    return j->left_ns && now_ns - j->left_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
+    return j->cleared_ns && now_ns - j->cleared_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
 }
 
-void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
-                     bool answered)
+void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
+                         bool has_response)
 {
-    struct lane *l = j->lane;
-    if (j->attempts[0].queue->dropped) {
-        dispatch_put_back(d, j);
+    struct handler_queue *hq = j->handler_queue;
+    if (j->attempts[0].queue->is_cancelled) {
+        dispatch_abort_job(d, j);
         return;
     }
     struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
-    const bool gone = is_long_missing(d, l);
-    kap_clock_hold();
+    const bool is_gone = is_handler_gone(d, hq);
+    kap_clock_freeze();
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)
             kap_prefetch_for_write(j->attempts[i + 1].queue);
-        const enum kap_verdict settled = settle(j->attempts[i].queue, verdicts[i]);
-        const bool ends = settled == KAP_RETRY && (gone || is_too_old(d, j->attempts[i].queue->first));
-        const enum kap_verdict verdict = ends ? KAP_GIVE_UP : settled;
-        finish_attempt(d, l, &j->attempts[i], verdict, j->http ? j->http->pause_ns : 0, error, answered);
+        const enum kap_verdict resolved = resolve_unsure(j->attempts[i].queue, verdicts[i]);
+        const bool gives_up = resolved == KAP_RETRY && (is_gone || is_too_old(d, j->attempts[i].queue->first));
+        const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : resolved;
+        finish_attempt(d, hq, &j->attempts[i], verdict, j->http ? j->http->pause_ns : 0, error, has_response);
         outcomes[i] = (struct kap_dispatch_outcome){ .ev = j->attempts[i].ev,
-                                                     .handler = kap_str(l->handler),
+                                                     .handler = kap_str(hq->handler),
                                                      .verdict = verdict,
                                                      .error = verdict == KAP_SENT ? NULL : error,
                                                      .attempts = j->attempts[i].number,
-                                                     .born_ns = dispatch_wall(d, j->attempts[i].born_ns),
+                                                     .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
                                                      .is_late = may_be_late(d, j) };
-        outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !answered &&
+        outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
                                    dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
     }
-    kap_clock_let_go();
-    dispatch_pump(d, l);
+    kap_clock_unfreeze();
+    dispatch_start_jobs(d, hq);
     kap_unlock(&d->lock);
-    if (d->opts.tried)
+    if (d->opts.on_attempt)
         report_attempt(d, j, outcomes);
     d->opts.done(d->opts.ctx, outcomes, j->n);
     kap_free(outcomes);
-    dispatch_drop(j);
+    dispatch_free_job(j);
     kap_lock(&d->lock);
 }

@@ -10,12 +10,12 @@
 #include <errno.h>
 #include <stdatomic.h>
 
-enum { IDLE_S = 30 };    /* an idle thread of the pool ends after this time */
-enum { FATAL_S = 30 };   /* without progress of the thread of HTTP requests, after which the process ends */
-#define UNTAKEN_NS KAP_S /* after this time a request that TCP has not acknowledged may be cancelled */
-#define CUT_OFF "this member has lost contact with its cluster, another member may deliver the event"
+enum { IDLE_S = 30 };           /* an idle thread of the pool ends after this time */
+enum { FATAL_S = 30 };          /* without progress of the thread of HTTP requests, after which the process ends */
+#define UNACKNOWLEDGED_NS KAP_S /* after this time a request that TCP has not acknowledged may be cancelled */
+#define CUT_OFF_ERROR "this member has lost contact with its cluster, another member may deliver the event"
 
-static enum kap_verdict *verdicts_of(const struct job *j, enum kap_verdict all)
+static enum kap_verdict *make_verdicts(const struct job *j, enum kap_verdict all)
 {
     enum kap_verdict *v = kap_alloc(j->n * sizeof *v);
     for (size_t i = 0; i < j->n; i++)
@@ -26,38 +26,38 @@ static enum kap_verdict *verdicts_of(const struct job *j, enum kap_verdict all)
 static void keep_content(void *attempt, struct kap_str text)
 {
     struct job *j = attempt;
-    kap_buf_reset(&j->said);
-    kap_sent_text(&j->said, text, (struct kap_strings){ 0 });
-    j->said_bytes = text.n;
+    kap_buf_reset(&j->sent_text);
+    kap_sent_text(&j->sent_text, text, (struct kap_strings){ 0 });
+    j->sent_bytes = text.n;
 }
 
 static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_handler_env *env)
 {
-    kap_topics_env(d->opts.topics, j->handler->type, env);
-    env->may_leave = dispatch_may_leave;
-    env->say = d->opts.tried ? keep_content : NULL;
+    kap_topics_get_env(d->opts.topics, j->handler->type, env);
+    env->may_send = dispatch_may_send;
+    env->record_content = d->opts.on_attempt ? keep_content : NULL;
     env->attempt = j;
-    env->careful = j->careful;
+    env->must_verify_connection = j->needs_new_connection;
     env->links.handler = j->handler->id;
     env->links.is_summary = j->n > 1;
-    env->ends = &d->ends;
+    env->is_stopping = &d->stop_flag;
 }
 
 /* Without the lock. */
 static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict verdict, const char *error,
-                       bool answered)
+                       bool has_response)
 {
-    KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, verdict);
+    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, verdict);
     kap_lock(&d->lock);
-    dispatch_finish(d, j, verdicts, error, answered);
+    dispatch_finish_job(d, j, verdicts, error, has_response);
     kap_unlock(&d->lock);
 }
 
-static void finish_missing(struct kap_dispatch *d, struct job *j)
+static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
 {
     kap_lock(&d->lock);
-    const struct lane *l = j->lane;
-    KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", l->handler, l->topic);
+    const struct handler_queue *hq = j->handler_queue;
+    KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
     kap_unlock(&d->lock);
     finish_all(d, j, KAP_RETRY, text, false);
 }
@@ -69,7 +69,7 @@ static struct kap_event *prepare_event(const struct job *j, size_t i, struct kap
 }
 
 /* The event to send: that of the attempt, or a summary of several, which env->links then describes. Owned. */
-static struct kap_event *subject_of(const struct job *j, struct kap_handler_env *env)
+static struct kap_event *make_event_to_send(const struct job *j, struct kap_handler_env *env)
 {
     struct kap_link_env *links = &env->links;
     if (j->n == 1)
@@ -80,58 +80,58 @@ static struct kap_event *subject_of(const struct job *j, struct kap_handler_env 
     KAP_AUTO_BUF struct kap_buf title = { 0 };
     const struct kap_dispatch_options *opts = &j->dispatch->opts;
     links->is_incident = opts->describe && opts->describe(opts->ctx, events, j->n, &title);
-    struct kap_event *all = kap_burst_summary(events, j->n, kap_buf_str(&title));
-    links->title = title.n ? kap_arena_str(all->arena, kap_buf_str(&title))
-                           : kap_str(kap_arena_printf(all->arena, "%zu alerts", j->n));
-    all = kap_handler_apply_texts(j->handler, all, events, j->n, env);
+    struct kap_event *summary = kap_burst_summary(events, j->n, kap_buf_str(&title));
+    links->title = title.n ? kap_arena_str(summary->arena, kap_buf_str(&title))
+                           : kap_str(kap_arena_printf(summary->arena, "%zu alerts", j->n));
+    summary = kap_handler_apply_texts(j->handler, summary, events, j->n, env);
     kap_free((void *)events);
-    return all;
+    return summary;
 }
 
 /* --- what a crash is blamed on --- */
 
-struct blame {
+struct crash_context {
     struct kap_work handler, delivery;
     bool has_delivery; /* an attempt with several events is blamed on the handler alone */
 };
 
-static void blame_begin(struct blame *b, const struct job *j)
+static void begin_crash_context(struct crash_context *c, const struct job *j)
 {
     const struct kap_event *ev = j->attempts[0].ev;
-    b->handler = (struct kap_work){ KAP_WORK_HANDLER, { ev->topic, j->handler->id } };
-    b->delivery = (struct kap_work){ KAP_WORK_DELIVERY, { ev->topic, j->handler->id, ev->id }, (uint64_t)ev->time_ns };
-    b->has_delivery = j->n == 1;
-    kap_work_begin(&b->handler);
-    if (b->has_delivery)
-        kap_work_begin(&b->delivery);
+    c->handler = (struct kap_work){ KAP_WORK_HANDLER, { ev->topic, j->handler->id } };
+    c->delivery = (struct kap_work){ KAP_WORK_DELIVERY, { ev->topic, j->handler->id, ev->id }, (uint64_t)ev->time_ns };
+    c->has_delivery = j->n == 1;
+    kap_work_begin(&c->handler);
+    if (c->has_delivery)
+        kap_work_begin(&c->delivery);
 }
 
-static void blame_end(const struct blame *b)
+static void end_crash_context(const struct crash_context *c)
 {
-    kap_work_end(&b->handler);
+    kap_work_end(&c->handler);
 }
 
 /* The events of a quarantined handler wait in the outbox. A quarantined delivery becomes a dead letter, so that later events
  * of its ID are not held up. */
-static bool is_quarantined(const struct blame *b, enum kap_verdict *ret, struct kap_error *err)
+static bool is_quarantined(const struct crash_context *c, enum kap_verdict *ret, struct kap_error *err)
 {
-    if (b->has_delivery && kap_quarantine_check(&b->delivery, err) != KAP_OK) {
+    if (c->has_delivery && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
         *ret = KAP_GIVE_UP;
         return true;
     }
     *ret = KAP_RETRY;
-    return kap_quarantine_check(&b->handler, err) != KAP_OK;
+    return kap_quarantine_check(&c->handler, err) != KAP_OK;
 }
 
 /* --- the pool --- */
 
 /* In shadow mode. */
-static void leave_out(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
+static void simulate_send(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
 {
     for (size_t i = 0; i < j->n; i++)
         verdicts[i] = KAP_SENT;
     if (!j->handler->type->sends_event)
-        kap_say(env, j->attempts[0].ev->message);
+        kap_record_content(env, j->attempts[0].ev->message);
 }
 
 /* Called with the lock held, which is released during the attempt. */
@@ -142,13 +142,13 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     struct kap_error err = { 0 };
     const struct kap_handler *h = j->handler;
     set_env(d, j, &env);
-    KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, KAP_RETRY);
-    struct blame blame;
-    blame_begin(&blame, j);
-    if (is_quarantined(&blame, &verdicts[0], &err)) {
+    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, KAP_RETRY);
+    struct crash_context context;
+    begin_crash_context(&context, j);
+    if (is_quarantined(&context, &verdicts[0], &err)) {
         /* No attempt is made. */
     } else if (kap_is_shadow()) {
-        leave_out(j, &env, verdicts);
+        simulate_send(j, &env, verdicts);
     } else if (j->n > 1 && h->type->send_many) {
         struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
         for (size_t i = 0; i < j->n; i++)
@@ -158,41 +158,41 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
             kap_event_unref(evs[i]);
         kap_free((void *)evs);
     } else {
-        struct kap_event *ev = subject_of(j, &env);
+        struct kap_event *ev = make_event_to_send(j, &env);
         verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
         for (size_t i = 1; i < j->n; i++)
             verdicts[i] = verdicts[0];
         kap_event_unref(ev);
     }
-    blame_end(&blame);
+    end_crash_context(&context);
     kap_lock(&d->lock);
-    d->seeking++;
-    dispatch_leave_share(d, j);
-    if (j->held && !j->left_ns)
-        dispatch_put_back(d, j);
+    d->finishing_threads++;
+    dispatch_release_quota(d, j);
+    if (j->is_send_denied && !j->cleared_ns)
+        dispatch_abort_job(d, j);
     else
-        dispatch_finish(d, j, verdicts, j->held && !err.msg[0] ? CUT_OFF : err.msg, false);
-    d->seeking--;
+        dispatch_finish_job(d, j, verdicts, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
+    d->finishing_threads--;
 }
 
-void *dispatch_pool(void *arg)
+void *dispatch_run_pool_thread(void *arg)
 {
     struct kap_dispatch *d = arg;
     kap_lock(&d->lock);
-    while (!d->stopping) {
-        struct job *j = dispatch_take(&d->blocking);
+    while (!d->is_stopping) {
+        struct job *j = dispatch_take_job(&d->pool_jobs);
         if (j) {
             run_blocking(d, j);
             continue;
         }
-        d->idle++;
-        const int rc = kap_cond_wait_for(&d->work, &d->lock, IDLE_S * KAP_S);
-        d->idle--;
-        if (rc == ETIMEDOUT && !d->blocking.first)
+        d->idle_threads++;
+        const int rc = kap_cond_wait_for(&d->job_queued, &d->lock, IDLE_S * KAP_S);
+        d->idle_threads--;
+        if (rc == ETIMEDOUT && !d->pool_jobs.first)
             break;
     }
     d->threads--;
-    pthread_cond_broadcast(&d->gone);
+    pthread_cond_broadcast(&d->thread_ended);
     kap_unlock(&d->lock);
     return NULL;
 }
@@ -205,28 +205,28 @@ static void keep_handle(struct kap_dispatch *d, struct job *j)
         d->idle_easy = KAP_STEAL(j->http->easy);
 }
 
-static void begin_http(struct kap_dispatch *d, struct job *j)
+static void start_http_job(struct kap_dispatch *d, struct job *j)
 {
     if (!j->handler) {
-        finish_missing(d, j);
+        fail_missing_handler(d, j);
         return;
     }
     struct kap_handler_env env;
     struct kap_error err = { 0 };
     set_env(d, j, &env);
-    struct blame blame;
+    struct crash_context context;
     enum kap_verdict verdict;
-    blame_begin(&blame, j);
-    if (is_quarantined(&blame, &verdict, &err)) {
-        blame_end(&blame);
+    begin_crash_context(&context, j);
+    if (is_quarantined(&context, &verdict, &err)) {
+        end_crash_context(&context);
         finish_all(d, j, verdict, err.msg, false);
         return;
     }
-    struct kap_event *ev = subject_of(j, &env);
+    struct kap_event *ev = make_event_to_send(j, &env);
     const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
                                                      &j->http, &err);
     kap_event_unref(ev);
-    blame_end(&blame);
+    end_crash_context(&context);
     if (status != KAP_OK) {
         finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
         return;
@@ -256,42 +256,42 @@ static void end_transfer(struct kap_dispatch *d, struct job *j)
 }
 
 /* Without the lock. */
-static void put_back(struct kap_dispatch *d, struct job *j)
+static void abort_job(struct kap_dispatch *d, struct job *j)
 {
     kap_lock(&d->lock);
-    dispatch_put_back(d, j);
+    dispatch_abort_job(d, j);
     kap_unlock(&d->lock);
 }
 
 /* Ends requests that must not arrive any more. Otherwise TCP would deliver them when the network works again, however
  * late. */
-static void cancel_void(struct kap_dispatch *d)
+static void abort_obsolete_requests(struct kap_dispatch *d)
 {
     for (struct job *j = d->transfers, *next; j; j = next) {
         next = j->next_transfer;
         kap_lock(&d->lock);
-        const bool is_void = dispatch_is_void(d, j);
+        const bool is_obsolete = dispatch_is_obsolete(d, j);
         kap_unlock(&d->lock);
-        const bool left = j->left_ns;
-        if (!is_void || (left && dispatch_now(d) - j->left_ns < UNTAKEN_NS))
+        const bool was_sent = j->cleared_ns;
+        if (!is_obsolete || (was_sent && dispatch_now(d) - j->cleared_ns < UNACKNOWLEDGED_NS))
             continue;
-        if (left && !kap_http_send_recall(j->http)) {
-            kap_http_send_check_time(j->http); /* After a long suspension it times out before its response is read. */
+        if (was_sent && !kap_http_send_cancel(j->http)) {
+            kap_http_send_check_late(j->http); /* After a long suspension it times out before its response is read. */
             continue;
         }
         end_transfer(d, j);
-        if (left)
-            finish_all(d, j, KAP_RETRY, CUT_OFF, false);
+        if (was_sent)
+            finish_all(d, j, KAP_RETRY, CUT_OFF_ERROR, false);
         else
-            put_back(d, j);
+            abort_job(d, j);
     }
 }
 
-static void end_http(struct kap_dispatch *d)
+static void finish_http_jobs(struct kap_dispatch *d)
 {
-    int left;
+    int nmessages;
     const CURLMsg *m;
-    while ((m = curl_multi_info_read(d->multi, &left))) {
+    while ((m = curl_multi_info_read(d->multi, &nmessages))) {
         if (m->msg != CURLMSG_DONE)
             continue;
         CURL *easy = m->easy_handle;
@@ -304,25 +304,25 @@ static void end_http(struct kap_dispatch *d)
             continue;
         }
         end_transfer(d, j);
-        if (j->held && !j->left_ns) {
-            put_back(d, j);
+        if (j->is_send_denied && !j->cleared_ns) {
+            abort_job(d, j);
             continue;
         }
         struct kap_error err = { 0 };
-        struct blame blame;
-        blame_begin(&blame, j);
-        const enum kap_verdict verdict = kap_http_send_judge(j->http, j->handler->type, code, &err);
-        blame_end(&blame);
+        struct crash_context context;
+        begin_crash_context(&context, j);
+        const enum kap_verdict verdict = kap_http_send_evaluate(j->http, j->handler->type, code, &err);
+        end_crash_context(&context);
         keep_handle(d, j);
         finish_all(d, j, verdict, err.msg, code == CURLE_OK);
     }
 }
 
-static void perform(struct kap_dispatch *d)
+static void drive_transfers(struct kap_dispatch *d)
 {
     int running;
     curl_multi_perform(d->multi, &running);
-    end_http(d);
+    finish_http_jobs(d);
 }
 
 static void await_endpoints(struct kap_dispatch *d, int pause_ms)
@@ -332,41 +332,41 @@ static void await_endpoints(struct kap_dispatch *d, int pause_ms)
     kap_wait_end();
 }
 
-void *dispatch_http(void *arg)
+void *dispatch_run_http_thread(void *arg)
 {
     struct kap_dispatch *d = arg;
     struct kap_watched_thread watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
     for (bool waited = false;; kap_progress_made()) {
         kap_lock(&d->lock);
-        if (d->stopping) {
+        if (d->is_stopping) {
             kap_unlock(&d->lock);
             kap_watched_end(&watched);
             return NULL;
         }
-        const int pause_ms = dispatch_run_wakes(d);
-        struct job *j = dispatch_take(&d->http);
-        const bool cuts = d->cuts || dispatch_now(d) > atomic_load(&d->lease_ns);
-        d->cuts = false;
+        const int pause_ms = dispatch_run_wakeups(d);
+        struct job *j = dispatch_take_job(&d->http_jobs);
+        const bool has_obsolete = d->has_cancelled_jobs || dispatch_now(d) > atomic_load(&d->lease_ns);
+        d->has_cancelled_jobs = false;
         kap_unlock(&d->lock);
-        if (cuts)
-            cancel_void(d);
+        if (has_obsolete)
+            abort_obsolete_requests(d);
         if (j)
-            begin_http(d, j); /* before transfers are processed, which takes time */
+            start_http_job(d, j); /* before transfers are processed, which takes time */
         if (j || waited)
-            perform(d);
+            drive_transfers(d);
         else
             await_endpoints(d, pause_ms);
         waited = !j && !waited;
     }
 }
 
-void dispatch_drop_transfers(struct kap_dispatch *d)
+void dispatch_free_transfers(struct kap_dispatch *d)
 {
     while (d->transfers) {
         struct job *j = d->transfers;
         end_transfer(d, j);
-        dispatch_drop(j);
+        dispatch_free_job(j);
     }
     curl_easy_cleanup(d->idle_easy);
 }

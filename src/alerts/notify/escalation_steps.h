@@ -20,8 +20,8 @@ struct kap_step_person {
 };
 
 struct kap_step_people {
-    int64_t after_ns;                                                   /* the beginning of the round */
-    enum { KAP_PEOPLE_FIXED, KAP_PEOPLE_ON_CALL, KAP_PEOPLE_NEXT } are; /* the latter two change with the shift */
+    int64_t after_ns;                                                         /* the beginning of the round */
+    enum { KAP_PEOPLE_FIXED, KAP_PEOPLE_ON_CALL, KAP_PEOPLE_NEXT } selection; /* the latter two change with the shift */
     bool repeats; /* an earlier step has the same `notify`, so its people are notified once more */
     struct kap_step_person *v;
     size_t n;

@@ -2,7 +2,7 @@
 
 #include "alerts/notify/group_data.h"
 
-static const struct kap_str *values_of(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
+static const struct kap_str *collect_values(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
 {
     const size_t ntags = ev->tags ? ev->tags->n : 0, grouped = ev->group_data ? ev->group_data->values.n : 0;
     struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + grouped + 1);
@@ -18,18 +18,18 @@ static const struct kap_str *values_of(const struct kap_event *ev, struct kap_ar
     return v;
 }
 
-struct kap_str kap_event_text(const struct kap_event *ev, struct kap_str text, const struct kap_markup_escape *marks,
-                              struct kap_arena *arena)
+struct kap_str kap_event_escape_text(const struct kap_event *ev, struct kap_str text,
+                                     const struct kap_markup_escape *marks, struct kap_arena *arena)
 {
     size_t n;
-    const struct kap_str *values = values_of(ev, arena, &n);
-    return kap_from_data_text(text, values, n, marks, arena);
+    const struct kap_str *values = collect_values(ev, arena, &n);
+    return kap_escape_data_in_text(text, values, n, marks, arena);
 }
 
-struct kap_str kap_event_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
-                             struct kap_arena *arena)
+struct kap_str kap_event_escape_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
+                                    struct kap_arena *arena)
 {
     size_t n;
-    const struct kap_str *values = values_of(ev, arena, &n);
-    return kap_from_data_url(url, pattern, values, n, arena);
+    const struct kap_str *values = collect_values(ev, arena, &n);
+    return kap_escape_data_in_url(url, pattern, values, n, arena);
 }

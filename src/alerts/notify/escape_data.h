@@ -15,10 +15,10 @@
     }
 
 /* `text`: the message, or another result of a template. */
-struct kap_str kap_event_text(const struct kap_event *ev, struct kap_str text, const struct kap_markup_escape *marks,
-                              struct kap_arena *arena);
+struct kap_str kap_event_escape_text(const struct kap_event *ev, struct kap_str text,
+                                     const struct kap_markup_escape *marks, struct kap_arena *arena);
 /* `url`: the result of the template `pattern`. Other texts are returned unchanged. */
-struct kap_str kap_event_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
-                             struct kap_arena *arena);
+struct kap_str kap_event_escape_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
+                                    struct kap_arena *arena);
 
 #endif

@@ -7,7 +7,7 @@
 
 /* Fields have the order and the JSON names of the reference's structs, as templates of users depend on them. */
 
-static struct kap_tvalue row_value(const struct kap_row *row, struct kap_arena *arena)
+static struct kap_tvalue make_row_value(const struct kap_row *row, struct kap_arena *arena)
 {
     static const char *const names[] = { "name,omitempty", "tags,omitempty", "columns,omitempty", "values,omitempty" };
     struct kap_tvalue *columns = KAP_ARENA_ARRAY(arena, struct kap_tvalue, row->ncolumns + 1),
@@ -30,12 +30,12 @@ static struct kap_tvalue row_value(const struct kap_row *row, struct kap_arena *
     return kap_t_struct(st);
 }
 
-static struct kap_tvalue data_value(const struct kap_event *ev, struct kap_arena *arena)
+static struct kap_tvalue make_data_value(const struct kap_event *ev, struct kap_arena *arena)
 {
     static const char *const names[] = { "series" };
     struct kap_tvalue *rows = KAP_ARENA_ARRAY(arena, struct kap_tvalue, ev->nrows + 1);
     for (size_t i = 0; i < ev->nrows; i++)
-        rows[i] = row_value(ev->rows[i], arena);
+        rows[i] = make_row_value(ev->rows[i], arena);
     struct kap_tpair *series = KAP_ARENA_NEW(arena, struct kap_tpair);
     *series = (struct kap_tpair){ KAP_STR("Series"), kap_t_list(arena, "models.Rows", rows, ev->nrows) };
     struct kap_tstruct *st = KAP_ARENA_NEW(arena, struct kap_tstruct);
@@ -43,7 +43,7 @@ static struct kap_tvalue data_value(const struct kap_event *ev, struct kap_arena
     return kap_t_struct(st);
 }
 
-static struct kap_tvalue server_value(const struct kap_handler_env *env, struct kap_arena *arena)
+static struct kap_tvalue make_server_value(const struct kap_handler_env *env, struct kap_arena *arena)
 {
     struct kap_tpair *v = KAP_ARENA_ARRAY(arena, struct kap_tpair, 3);
     v[0] = (struct kap_tpair){ KAP_STR("Hostname"), kap_t_str(env->hostname) };
@@ -54,8 +54,8 @@ static struct kap_tvalue server_value(const struct kap_handler_env *env, struct 
     return kap_t_struct(st);
 }
 
-static struct kap_tvalue link_value(const struct kap_event *ev, const struct kap_handler_env *env,
-                                    struct kap_arena *arena)
+static struct kap_tvalue make_link_value(const struct kap_event *ev, const struct kap_handler_env *env,
+                                         struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf link = { 0 };
     kap_alert_link(env->console_url, ev->topic, ev->id, &link);
@@ -72,11 +72,11 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
     } all[] = {
         { KAP_STR("ID"), "id", kap_t_str(ev->id) },
         { KAP_STR("Message"), "message", kap_t_str(ev->message) },
-        { KAP_STR("Details"), "details", kap_t_str(kap_event_details(ev, arena)) },
+        { KAP_STR("Details"), "details", kap_t_str(kap_event_get_details(ev, arena)) },
         { KAP_STR("Time"), "time", kap_t_time(ev->time_ns) },
         { KAP_STR("Duration"), "duration", kap_t_duration(ev->duration_ns) },
         { KAP_STR("Level"), "level", kap_t_str(kap_str(kap_level_name(ev->level))) },
-        { KAP_STR("Data"), "data", data_value(ev, arena) },
+        { KAP_STR("Data"), "data", make_data_value(ev, arena) },
         { KAP_STR("PreviousLevel"), "previousLevel", kap_t_str(kap_str(kap_level_name(ev->previous))) },
         { KAP_STR("Recoverable"), "recoverable", { .kind = KAP_T_BOOL, .b = ev->recoverable } },
         { KAP_STR("Name"), "-", kap_t_str(ev->name) },
@@ -84,8 +84,8 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
         { KAP_STR("Group"), "-", kap_t_str(ev->group) },
         { KAP_STR("Tags"), "-", kap_t_tags(arena, ev->tags) },
         { KAP_STR("Fields"), "-", kap_t_fields(arena, ev->fields, ev->nfields) },
-        { KAP_STR("ServerInfo"), "-", server_value(env, arena) },
-        { KAP_STR("Link"), "-", with_link ? link_value(ev, env, arena) : kap_t_str(KAP_STR("")) },
+        { KAP_STR("ServerInfo"), "-", make_server_value(env, arena) },
+        { KAP_STR("Link"), "-", with_link ? make_link_value(ev, env, arena) : kap_t_str(KAP_STR("")) },
     };
     const size_t n = KAP_COUNT(all) - !with_link;
     const size_t ngroup = ev->group_data ? ev->group_data->dot->n : 0;
@@ -109,10 +109,10 @@ static enum kap_status parse_template(const char *name, struct kap_str text, boo
                                       struct kap_template **ret, struct kap_error *err)
 {
     struct kap_error ignored;
-    const unsigned own = KAP_TEMPLATE_JSON, theirs = own | KAP_TEMPLATE_ALERTMANAGER;
-    if (kap_template_new(name, text, has_group_data ? theirs : own, ret, &ignored) == KAP_OK)
+    const unsigned kapacitor = KAP_TEMPLATE_JSON, alertmanager = kapacitor | KAP_TEMPLATE_ALERTMANAGER;
+    if (kap_template_new(name, text, has_group_data ? alertmanager : kapacitor, ret, &ignored) == KAP_OK)
         return KAP_OK;
-    return kap_template_new(name, text, has_group_data ? own : theirs, ret, err);
+    return kap_template_new(name, text, has_group_data ? kapacitor : alertmanager, ret, err);
 }
 
 enum kap_status kap_event_render(const char *name, struct kap_str text, const struct kap_event *ev,
@@ -150,11 +150,11 @@ static bool is_template(struct kap_str s)
 }
 
 /* The strings of a property that kap_options_render() renders; NULL: none. */
-static const struct kap_str *texts_of(const struct kap_handler_type *type, const struct kap_prop *p,
-                                      const void *options, size_t *n)
+static const struct kap_str *get_option_texts(const struct kap_handler_type *type, const struct kap_prop *p,
+                                              const void *options, size_t *n)
 {
     const void *at = (const char *)options + p->offset;
-    if (type->literal || p->is_template)
+    if (type->has_literal_options || p->is_template)
         return NULL;
     if (p->kind == KAP_PROP_STRING) {
         *n = 1;
@@ -167,12 +167,12 @@ static const struct kap_str *texts_of(const struct kap_handler_type *type, const
     return list->v;
 }
 
-bool kap_options_are_templates(const struct kap_handler_type *type, const void *options)
+bool kap_options_have_templates(const struct kap_handler_type *type, const void *options)
 {
     bool any = false;
     for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END && !any; p++) {
         size_t n = 0;
-        const struct kap_str *v = texts_of(type, p, options, &n);
+        const struct kap_str *v = get_option_texts(type, p, options, &n);
         for (size_t i = 0; v && i < n && !any; i++)
             any = is_template(v[i]);
     }
@@ -183,7 +183,7 @@ enum kap_status kap_options_check(const struct kap_handler_type *type, const voi
 {
     for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
         size_t n = 0;
-        const struct kap_str *v = texts_of(type, p, options, &n);
+        const struct kap_str *v = get_option_texts(type, p, options, &n);
         for (size_t i = 0; v && i < n; i++)
             if (is_template(v[i]))
                 KAP_TRY(kap_event_render_check(p->name ? p->name : p->option, v[i], err));
@@ -202,7 +202,7 @@ static struct kap_str take_action(struct kap_str *text, struct kap_str *action)
     return before;
 }
 
-bool kap_event_render_says_nothing(struct kap_str text, struct kap_str rendered)
+bool kap_event_render_is_empty(struct kap_str text, struct kap_str rendered)
 {
     static const char missing[] = "<no value>"; /* the output of templates for a missing value */
     KAP_AUTO_BUF struct kap_buf around = { 0 }, without_missing = { 0 };
@@ -236,7 +236,7 @@ static enum kap_status render_option(const char *name, struct kap_str text, cons
         return KAP_OK;
     if (kap_event_render(name, text, ev, env, arena, ret, err) != KAP_OK)
         return kap_event_render_check(name, text, NULL) == KAP_OK ? KAP_EINVAL : KAP_OK; /* else it is no template */
-    *ret = kap_event_render_says_nothing(text, *ret) ? KAP_STR("") : kap_event_url(ev, *ret, text, arena);
+    *ret = kap_event_render_is_empty(text, *ret) ? KAP_STR("") : kap_event_escape_url(ev, *ret, text, arena);
     return KAP_OK;
 }
 
@@ -247,7 +247,7 @@ enum kap_status kap_options_render(const struct kap_handler_type *type, const vo
     char *copy = NULL;
     for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
         size_t n = 0, first = 0;
-        const struct kap_str *v = texts_of(type, p, options, &n);
+        const struct kap_str *v = get_option_texts(type, p, options, &n);
         while (v && first < n && !is_template(v[first]))
             first++;
         if (!v || first == n)

@@ -21,7 +21,7 @@ enum kap_status kap_event_render_check(const char *name, struct kap_str text, st
 
 /* Whether all actions of the template were empty, so that only the text around them is left: "#" of "#{{ index .Tags
  * "team" }}" without that tag. */
-bool kap_event_render_says_nothing(struct kap_str text, struct kap_str rendered);
+bool kap_event_render_is_empty(struct kap_str text, struct kap_str rendered);
 
 /* A handler's options with their templates rendered, except those that the handler renders itself. *ret may be
  * `options`. An option whose actions are all empty becomes empty, or is removed from its list, so that the
@@ -31,7 +31,7 @@ enum kap_status kap_options_render(const struct kap_handler_type *type, const vo
                                    const struct kap_handler_env *env, struct kap_arena *arena, const void **ret,
                                    struct kap_error *err);
 /* Whether an option is a template, and whether all of them parse. */
-bool kap_options_are_templates(const struct kap_handler_type *type, const void *options);
+bool kap_options_have_templates(const struct kap_handler_type *type, const void *options);
 enum kap_status kap_options_check(const struct kap_handler_type *type, const void *options, struct kap_error *err);
 
 #endif

@@ -5,8 +5,8 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { KEPT_MAX = 10000 };           /* older ones are not needed if there are so many */
-#define GIVEN_UP_NS (3 * KAP_MINUTE) /* much longer than any pause: no result is expected after this time */
+enum { KEPT_MAX = 10000 };        /* older ones are not needed if there are so many */
+#define STALE_NS (3 * KAP_MINUTE) /* much longer than any pause: no result is expected after this time */
 
 struct entry {
     char *topic, *handler;
@@ -51,7 +51,7 @@ void kap_failing_free(struct kap_failing *f)
     kap_free(f);
 }
 
-static struct kap_str name_of(const uint64_t key[2])
+static struct kap_str make_map_key(const uint64_t key[2])
 {
     return kap_strn((const char *)key, 2 * sizeof *key);
 }
@@ -59,7 +59,7 @@ static struct kap_str name_of(const uint64_t key[2])
 void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct kap_str handler, int64_t now_ns)
 {
     kap_lock(&f->lock);
-    struct entry *first = kap_map_get(f->events, name_of(ev->key)), *e = first;
+    struct entry *first = kap_map_get(f->events, make_map_key(ev->key)), *e = first;
     while (e && !kap_str_is(handler, e->handler))
         e = e->next;
     if (!e && f->n < KEPT_MAX) {
@@ -68,7 +68,7 @@ void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct k
                              .handler = kap_strndup(handler.p, handler.n),
                              .since_ns = now_ns,
                              .next = first };
-        kap_map_put(f->events, name_of(ev->key), e);
+        kap_map_put(f->events, make_map_key(ev->key), e);
         f->n++;
     }
     if (e)
@@ -79,9 +79,9 @@ void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct k
 void kap_failing_end(struct kap_failing *f, const uint64_t key[2], struct kap_str handler)
 {
     kap_lock(&f->lock);
-    struct entry *left = f->n ? kap_map_get(f->events, name_of(key)) : NULL;
-    if (left) {
-        for (struct entry **at = &left; *at;) {
+    struct entry *first = f->n ? kap_map_get(f->events, make_map_key(key)) : NULL;
+    if (first) {
+        for (struct entry **at = &first; *at;) {
             struct entry *e = *at;
             if (handler.n && !kap_str_is(handler, e->handler)) {
                 at = &e->next;
@@ -90,23 +90,23 @@ void kap_failing_end(struct kap_failing *f, const uint64_t key[2], struct kap_st
             *at = e->next;
             free_entry(f, e);
         }
-        if (left)
-            kap_map_put(f->events, name_of(key), left);
+        if (first)
+            kap_map_put(f->events, make_map_key(key), first);
         else
-            kap_map_del(f->events, name_of(key));
+            kap_map_del(f->events, make_map_key(key));
     }
     kap_unlock(&f->lock);
 }
 
-size_t kap_failing_find(struct kap_failing *f, struct kap_str topic, struct kap_str handler, int64_t now_ns,
-                        int64_t *ret_since_ns)
+size_t kap_failing_count(struct kap_failing *f, struct kap_str topic, struct kap_str handler, int64_t now_ns,
+                         int64_t *ret_since_ns)
 {
     size_t n = 0;
     void *v;
     kap_lock(&f->lock);
     for (size_t i = 0; kap_map_next(f->events, &i, NULL, &v);)
         for (const struct entry *e = v; e; e = e->next)
-            if (now_ns - e->latest_ns < GIVEN_UP_NS && kap_str_is(topic, e->topic) && kap_str_is(handler, e->handler))
+            if (now_ns - e->latest_ns < STALE_NS && kap_str_is(topic, e->topic) && kap_str_is(handler, e->handler))
                 *ret_since_ns = n++ ? KAP_MIN(*ret_since_ns, e->since_ns) : e->since_ns;
     kap_unlock(&f->lock);
     return n;

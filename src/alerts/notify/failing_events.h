@@ -16,7 +16,7 @@ void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct k
 /* The delivery of the event with this key by that handler has ended; handler "": by all handlers. */
 void kap_failing_end(struct kap_failing *f, const uint64_t key[2], struct kap_str handler);
 /* Returns their number for a handler of a topic; *ret_since_ns is when the first attempt at the oldest one failed. */
-size_t kap_failing_find(struct kap_failing *f, struct kap_str topic, struct kap_str handler, int64_t now_ns,
-                        int64_t *ret_since_ns);
+size_t kap_failing_count(struct kap_failing *f, struct kap_str topic, struct kap_str handler, int64_t now_ns,
+                         int64_t *ret_since_ns);
 
 #endif

@@ -57,7 +57,7 @@ static struct kap_tvalue make_struct(struct kap_tstruct like, const char *const 
 
 /* --- one alert --- */
 
-static struct kap_tvalue keep_value(struct builder *b, struct kap_str text)
+static struct kap_tvalue intern_value(struct builder *b, struct kap_str text)
 {
     struct kap_str *copy = kap_map_get(b->values, text);
     if (!copy) {
@@ -72,7 +72,7 @@ static struct kap_tvalue make_labels(struct builder *b, const struct kap_tags *l
 {
     KAP_GROW(b->pairs, b->cap, (size_t)labels->n + 1);
     for (uint32_t i = 0; i < labels->n; i++)
-        b->pairs[i] = (struct kap_tpair){ kap_sym_str(labels->v[i].key), keep_value(b, labels->v[i].val) };
+        b->pairs[i] = (struct kap_tpair){ kap_sym_str(labels->v[i].key), intern_value(b, labels->v[i].val) };
     return kap_t_kv(b->arena, b->pairs, labels->n);
 }
 
@@ -80,7 +80,7 @@ static struct kap_tvalue make_annotations(struct builder *b, const struct kap_gr
 {
     KAP_GROW(b->pairs, b->cap, a->nannotations + 1);
     for (size_t i = 0; i < a->nannotations; i++)
-        b->pairs[i] = (struct kap_tpair){ kap_arena_str(b->arena, a->names[i]), keep_value(b, a->values[i].s) };
+        b->pairs[i] = (struct kap_tpair){ kap_arena_str(b->arena, a->names[i]), intern_value(b, a->values[i].s) };
     return kap_t_kv(b->arena, b->pairs, a->nannotations);
 }
 
@@ -98,7 +98,7 @@ static struct kap_tvalue make_alert(struct builder *b, const struct kap_grouped_
         make_annotations(b, a),
         kap_t_time(a->starts_ns),
         kap_t_time(a->level == KAP_LEVEL_OK ? a->ends_ns : KAP_T_ZERO_TIME),
-        keep_value(b, a->generator_url),
+        intern_value(b, a->generator_url),
         kap_t_str(kap_str(kap_arena_printf(b->arena, "%016llx", fingerprint))),
     };
     const struct kap_tstruct like = { .type = "template.Alert", .n = ALERT_FIELDS, .json = alert_keys };
@@ -169,7 +169,7 @@ static struct kap_event *make_group(const struct kap_event *const *events, size_
         int64_t starts_ns;
         if (__builtin_sub_overflow(events[i]->time_ns, events[i]->duration_ns, &starts_ns))
             starts_ns = events[i]->time_ns;
-        if (kap_group_has_room(&b))
+        if (kap_group_has_space(&b))
             kap_group_add_alert(&b, events[i], starts_ns);
         nfiring += events[i]->level != KAP_LEVEL_OK;
         b.ev->level = KAP_MAX(b.ev->level, events[i]->level);
@@ -200,11 +200,11 @@ struct kap_group_data *kap_group_data_new(const struct kap_event *const *events,
     return data;
 }
 
-struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, size_t most, struct kap_arena *arena)
+struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, size_t max, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     const struct kap_tlist *alerts = data->dot->v[ALERTS].v.list;
-    const size_t n = most ? KAP_MIN(most, alerts->n) : alerts->n;
+    const size_t n = max ? KAP_MIN(max, alerts->n) : alerts->n;
     struct kap_tvalue values[FIELDS] = {
         [VERSION] = kap_t_str(KAP_STR("4")),
         [KEY] = kap_t_str(data->key),

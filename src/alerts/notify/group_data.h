@@ -21,6 +21,6 @@ struct kap_group_data {
 struct kap_group_data *kap_group_data_new(const struct kap_event *const *events, size_t n,
                                           const struct kap_handler_env *env, struct kap_arena *arena);
 /* The payload of version 4 with at most `most` alerts; 0: all. */
-struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, size_t most, struct kap_arena *arena);
+struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, size_t max, struct kap_arena *arena);
 
 #endif

@@ -8,31 +8,33 @@
 
 enum {
     TITLE_BYTES = 4096,
-    LINES = 20,       /* alerts in the default text */
-    LINE_BYTES = 300, /* of the message in such a line */
-    DESCRIBED = 3,    /* A larger group has descriptions only in mail. */
+    LINES_MAX = 20,    /* alerts in the default text */
+    LINE_BYTES = 300,  /* of the message in such a line */
+    DESCRIBED_MAX = 3, /* A larger group has descriptions only in mail. */
     DESCRIPTION_BYTES = 1000,
 };
 
 /* How a kind of handler shows the texts. Each handler cuts them further to the limits of its service. */
-struct form {
+struct layout {
     bool is_html;
-    bool joins; /* It does not show details, so the message has the text too. */
+    bool has_text_in_message; /* It does not show details, so the message has the text too. */
     size_t text_bytes;
-    size_t series; /* alerts that stay in the data of the event */
+    size_t max_series; /* alerts that stay in the data of the event */
 };
 
-static struct form find_form(const struct kap_handler_type *type)
+static struct layout find_layout(const struct kap_handler_type *type)
 {
     static const char *const unlimited[] = { "post", "log", "exec", "tcp" };
     for (size_t i = 0; i < KAP_COUNT(unlimited); i++)
         if (strcmp(type->kind, unlimited[i]) == 0)
-            return (struct form){ .text_bytes = 1 << 20, .series = SIZE_MAX };
+            return (struct layout){ .text_bytes = 1 << 20, .max_series = SIZE_MAX };
     if (strcmp(type->kind, "smtp") == 0)
-        return (struct form){ .is_html = true, .text_bytes = 1 << 20, .series = LINES };
+        return (struct layout){ .is_html = true, .text_bytes = 1 << 20, .max_series = LINES_MAX };
     if (type->deliver == KAP_DELIVER_NEWEST)
-        return (struct form){ .joins = true, .text_bytes = 40000, .series = LINES };
-    return (struct form){ .joins = strcmp(type->kind, "victorops") == 0, .text_bytes = 10000, .series = LINES };
+        return (struct layout){ .has_text_in_message = true, .text_bytes = 40000, .max_series = LINES_MAX };
+    return (struct layout){ .has_text_in_message = strcmp(type->kind, "victorops") == 0,
+                            .text_bytes = 10000,
+                            .max_series = LINES_MAX };
 }
 
 /* --- definitions --- */
@@ -52,7 +54,7 @@ enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_
 {
     const struct kap_handler_type *type = h->type;
     KAP_TRY(parse_text("title", spec->title, false, &h->title, err));
-    KAP_TRY(parse_text("text", spec->text, find_form(type).is_html, &h->text, err));
+    KAP_TRY(parse_text("text", spec->text, find_layout(type).is_html, &h->text, err));
     if ((type->internal || type->escalates) && (h->title || h->text || kap_handler_has_groups(h)))
         return kap_fail(err, KAP_EINVAL,
                         "a handler of the kind %s sends no messages itself, and cannot have a group, a title or a text",
@@ -74,10 +76,10 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     const struct kap_event *const alerts[] = { &alert };
     const struct kap_handler_env env = { .console_url = name, .links.handler = h->id };
     const struct kap_tvalue dot = kap_t_struct(kap_group_data_new(alerts, 1, &env, arena)->dot);
-    const struct kap_template *const both[] = { h->title, h->text };
+    const struct kap_template *const templates[] = { h->title, h->text };
     struct kap_error why;
-    for (size_t i = 0; i < KAP_COUNT(both); i++) /* Other errors may be due to the imagined alert. */
-        if (both[i] && kap_template_render(both[i], dot, arena, &out, &why) != KAP_OK &&
+    for (size_t i = 0; i < KAP_COUNT(templates); i++) /* Other errors may be due to the imagined alert. */
+        if (templates[i] && kap_template_render(templates[i], dot, arena, &out, &why) != KAP_OK &&
             strstr(why.msg, "can't evaluate field"))
             return kap_fail(err, KAP_EINVAL,
                             "%s; it has Alertmanager's data, such as .Status, .Alerts and .CommonLabels", why.msg);
@@ -109,9 +111,9 @@ static void add_line(const struct kap_event *group, const struct kap_grouped_ale
     kap_buf_add(out, message.n == a->message.n ? message : a->id);
     for (const struct kap_tag *l = a->labels->v; l < a->labels->v + a->labels->n && message.n == a->message.n; l++) {
         const struct kap_str name = kap_sym_str(l->key);
-        const bool is_known = kap_str_is(name, "severity") ||
-                              (is_of_task && (kap_str_is(name, "id") || kap_str_is(name, "topic")));
-        if (!is_known && !kap_tags_get(group->tags, l->key) && !is_in_text(message, l->val))
+        const bool is_redundant = kap_str_is(name, "severity") ||
+                                  (is_of_task && (kap_str_is(name, "id") || kap_str_is(name, "topic")));
+        if (!is_redundant && !kap_tags_get(group->tags, l->key) && !is_in_text(message, l->val))
             kap_buf_addf(out, "%s%s=%.*s", n++ ? ", " : " (", l->key->s, KAP_STR_ARG(l->val));
     }
     if (n)
@@ -136,7 +138,7 @@ static void add_default_text(const struct kap_event *group, bool is_mail, struct
 {
     size_t n = 0;
     for (int level = KAP_LEVEL_CRITICAL; level >= KAP_LEVEL_OK; level--)
-        for (size_t i = 0; i < group->nrows && n < LINES; i++) {
+        for (size_t i = 0; i < group->nrows && n < LINES_MAX; i++) {
             const struct kap_grouped_alert a = kap_group_get_alert(group, i);
             if ((int)a.level != level)
                 continue;
@@ -144,7 +146,7 @@ static void add_default_text(const struct kap_event *group, bool is_mail, struct
                 kap_buf_addc(out, '\n');
             add_line(group, &a, out);
             /* The description of a TICKscript's alert is HTML. */
-            if (level != KAP_LEVEL_OK && !has_task_labels(&a) && (is_mail || group->nrows <= DESCRIBED))
+            if (level != KAP_LEVEL_OK && !has_task_labels(&a) && (is_mail || group->nrows <= DESCRIBED_MAX))
                 add_description(&a, is_mail, out);
         }
     const size_t left = group->nrows + kap_group_count_omitted(group) - n;
@@ -166,12 +168,12 @@ static void add_plain_text(struct kap_str text, bool is_html, struct kap_buf *ou
 /* --- rendering --- */
 
 /* Cuts after a line if one ends near the limit. */
-static struct kap_str cut_text(struct kap_str text, size_t most, bool is_cut, struct kap_arena *arena)
+static struct kap_str cut_text(struct kap_str text, size_t max, bool is_cut, struct kap_arena *arena)
 {
     static const char ellipsis[] = "\xe2\x80\xa6";
-    if (text.n <= most && !is_cut)
+    if (text.n <= max && !is_cut)
         return kap_arena_str(arena, text);
-    text = kap_utf8_cut(text, most - strlen(ellipsis));
+    text = kap_utf8_cut(text, max - strlen(ellipsis));
     const char *line_end = memrchr(text.p, '\n', text.n);
     if (line_end && (size_t)(line_end - text.p) > text.n / 2)
         text.n = (size_t)(line_end - text.p) + 1;
@@ -179,7 +181,7 @@ static struct kap_str cut_text(struct kap_str text, size_t most, bool is_cut, st
 }
 
 /* A large group may exceed the limits of templates. The text then ends there. False: there is no template, or it has failed. */
-static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t most, struct kap_str *ret,
+static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t max, struct kap_str *ret,
                         struct kap_error *err)
 {
     if (!t)
@@ -192,11 +194,11 @@ static bool render_text(const struct kap_template *t, const struct kap_event *ev
         *err = why;
         return false;
     }
-    *ret = cut_text(kap_buf_str(&out), most, status != KAP_OK, ev->arena);
+    *ret = cut_text(kap_buf_str(&out), max, status != KAP_OK, ev->arena);
     return true;
 }
 
-static void report_failure(const struct kap_handler *h, struct kap_str topic, const struct kap_error *err)
+static void update_problem(const struct kap_handler *h, struct kap_str topic, const struct kap_error *err)
 {
     KAP_AUTO_FREE char *subject = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(h->id));
     if (err->msg[0])
@@ -211,12 +213,12 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
                       struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 }, text = { 0 };
-    const struct form form = find_form(h->type);
-    const bool has_text = render_text(h->text, ev, form.text_bytes, &data->text, err);
-    if (!render_text(h->title, ev, TITLE_BYTES, &data->title, err) && (!has_text || !form.joins))
+    const struct layout layout = find_layout(h->type);
+    const bool has_text = render_text(h->text, ev, layout.text_bytes, &data->text, err);
+    if (!render_text(h->title, ev, TITLE_BYTES, &data->title, err) && (!has_text || !layout.has_text_in_message))
         data->title = ev->message;
     if (!has_text && kap_event_is_group(ev))
-        add_default_text(ev, form.is_html, &plain);
+        add_default_text(ev, layout.is_html, &plain);
     else if (!has_text && kap_event_has_labels(ev)) /* Its description is no HTML. */
         kap_buf_add(&plain, ev->details);
     if (err->msg[0] && !has_text && !kap_event_is_group(ev))
@@ -224,13 +226,13 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
     if (err->msg[0])
         kap_buf_addf(&plain, "\n%s", err->msg);
     kap_buf_add(&text, data->text);
-    add_plain_text(kap_buf_str(&plain), form.is_html, &text);
-    data->text = cut_text(kap_buf_str(&text), form.text_bytes, false, ev->arena);
+    add_plain_text(kap_buf_str(&plain), layout.is_html, &text);
+    data->text = cut_text(kap_buf_str(&text), layout.text_bytes, false, ev->arena);
     if (has_text || data->text.n) {
         ev->details = data->text;
-        ev->whole_details = false;
+        ev->has_default_details = false;
     }
-    if (form.joins && kap_str_trim(data->text).n)
+    if (layout.has_text_in_message && kap_str_trim(data->text).n)
         ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s%s%.*s", KAP_STR_ARG(data->title),
                                                data->title.n ? "\n" : "", KAP_STR_ARG(data->text)));
     else if (kap_str_trim(data->title).n)
@@ -259,22 +261,22 @@ static void set_common_data(struct kap_event *ev)
 /* A message to people about one alert has the links of that alert. */
 static void adapt_group(const struct kap_handler *h, struct kap_event *ev, struct kap_link_env *links)
 {
-    const size_t series = find_form(h->type).series;
+    const size_t max_series = find_layout(h->type).max_series;
     links->is_summary = ev->nrows != 1 || h->type->deliver != KAP_DELIVER_NEWEST;
     if (!links->is_summary)
         ev->id = kap_group_get_alert(ev, 0).id;
     ev->group = ev->group_data->key;
     set_common_data(ev);
-    while (ev->nrows > series)
+    while (ev->nrows > max_series)
         kap_row_free(ev->rows[--ev->nrows]);
 }
 
 static struct kap_event *copy_event(const struct kap_event *ev)
 {
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_event *copy;
-    kap_event_encode(ev, &packed);
-    return kap_event_decode(kap_buf_str(&packed), &copy, NULL) == KAP_OK ? copy : NULL;
+    kap_event_encode(ev, &encoded);
+    return kap_event_decode(kap_buf_str(&encoded), &copy, NULL) == KAP_OK ? copy : NULL;
 }
 
 struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct kap_event *ev,
@@ -290,7 +292,7 @@ struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct ka
     env->links.title = kap_event_is_group(ev) ? copy->message : kap_arena_str(copy->arena, env->links.title);
     set_texts(h, copy, data, &err);
     if (env->attempt) /* A test message shows the error to its sender. */
-        report_failure(h, ev->topic, &err);
+        update_problem(h, ev->topic, &err);
     if (kap_event_is_group(ev))
         adapt_group(h, copy, &env->links);
     kap_event_unref(ev);

@@ -8,15 +8,15 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-static struct kap_handler *make(const struct kap_handler_type *type, struct kap_str id,
-                                const struct kap_handler_env *env)
+static struct kap_handler *allocate_handler(const struct kap_handler_type *type, struct kap_str id,
+                                            const struct kap_handler_env *env)
 {
     struct kap_handler *h = kap_calloc(1, sizeof *h);
     atomic_init(&h->refs, 1);
     h->type = type;
     h->name = kap_sym(id);
     h->id = kap_sym_str(h->name);
-    h->concurrency = type->at_once;
+    h->concurrency = type->max_concurrency;
     h->rules.deliver = type->deliver;
     h->disabled = env && env->disabled;
     if (h->disabled)
@@ -27,12 +27,12 @@ static struct kap_handler *make(const struct kap_handler_type *type, struct kap_
     return h;
 }
 
-bool kap_handler_is_on(const struct kap_handler *h, int64_t wall_ns)
+bool kap_handler_is_in_hours(const struct kap_handler *h, int64_t wall_ns)
 {
-    bool is_on = h->rules.nhours == 0;
-    for (size_t i = 0; i < h->rules.nhours && !is_on; i++)
-        is_on = kap_window_holds(&h->rules.hours[i], h->zone, wall_ns);
-    return is_on;
+    bool is_in_hours = h->rules.nhours == 0;
+    for (size_t i = 0; i < h->rules.nhours && !is_in_hours; i++)
+        is_in_hours = kap_window_contains(&h->rules.hours[i], h->zone, wall_ns);
+    return is_in_hours;
 }
 
 struct kap_handler *kap_handler_ref(struct kap_handler *h)
@@ -57,8 +57,8 @@ void kap_handler_unref(struct kap_handler *h)
     kap_free(h);
 }
 
-static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec *spec,
-                            const struct kap_handler_env *env, struct kap_error *err)
+static enum kap_status apply_spec(struct kap_handler *h, const struct kap_handler_spec *spec,
+                                  const struct kap_handler_env *env, struct kap_error *err)
 {
     h->arena = kap_arena_new_small();
     if (spec->concurrency)
@@ -74,11 +74,11 @@ static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec
     if (h->type->init)
         h->type->init(options);
     KAP_TRY(kap_handler_options_read(h->type, spec->options, options, h->arena, err));
-    const struct kap_handler_env known = env ? *env : kap_service_assume(h->type, options, h->arena);
+    const struct kap_handler_env effective_env = env ? *env : kap_service_assume(h->type, options, h->arena);
     if (h->type->check)
-        KAP_TRY(h->type->check(options, &known, err));
+        KAP_TRY(h->type->check(options, &effective_env, err));
     KAP_TRY(kap_handler_parse_texts(h, spec, err));
-    h->varies = kap_options_are_templates(h->type, options);
+    h->has_option_templates = kap_options_have_templates(h->type, options);
     kap_destination_set(h, spec->options);
     /* A fallback selects events, so it always has a match. It gets the ends of the alerts that it was sent. */
     const char *match = h->rules.is_fallback && !*spec->match ? "TRUE" : spec->match;
@@ -90,8 +90,8 @@ static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec
 enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,
                                 const struct kap_handler_env *env, struct kap_handler **ret, struct kap_error *err)
 {
-    struct kap_handler *h = make(type, kap_str(spec->id), env);
-    const enum kap_status status = fill(h, spec, env, err);
+    struct kap_handler *h = allocate_handler(type, kap_str(spec->id), env);
+    const enum kap_status status = apply_spec(h, spec, env, err);
     if (status != KAP_OK) {
         kap_handler_unref(h);
         return status;
@@ -105,11 +105,11 @@ enum kap_status kap_handler_new_inline(const struct kap_graph_handler *gh, struc
                                        struct kap_error *err)
 {
     if (gh->type->check && gh->type->check(gh->options, env, err) != KAP_OK)
-        return gh->type->inline_failed ? kap_wrap(err, "%s", gh->type->inline_failed)
-                                       : (err ? err->status : KAP_EINVAL);
-    struct kap_handler *h = make(gh->type, id, env);
+        return gh->type->inline_error_prefix ? kap_wrap(err, "%s", gh->type->inline_error_prefix)
+                                             : (err ? err->status : KAP_EINVAL);
+    struct kap_handler *h = allocate_handler(gh->type, id, env);
     h->options = gh->options;
-    h->varies = kap_options_are_templates(gh->type, gh->options);
+    h->has_option_templates = kap_options_have_templates(gh->type, gh->options);
     h->graph = kap_graph_ref(graph);
     kap_destination_set(h, NULL);
     *ret = h;

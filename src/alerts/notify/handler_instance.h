@@ -32,15 +32,15 @@ struct kap_handler {
     double rate_limit;       /* attempts in a second; 0: none */
     struct kap_handler_rules rules;
     struct kap_template *title, *text; /* NULL: it has none */
-    bool varies;                       /* options are templates, so they may differ between events */
+    bool has_option_templates;         /* options are templates, so they may differ between events */
     struct kap_tz *zone;               /* of the rules' hours */
     void *state;                       /* internal handlers; NULL otherwise */
     int64_t tick_ns;                   /* when to call tick(); 0: never */
-    bool is_waiting;                   /* its registry lists it for that call */
+    bool is_awaiting_tick;             /* its registry lists it for that call */
     struct kap_arena *arena;           /* of the options; NULL: they are in the graph */
     struct kap_graph *graph;           /* of an inline handler; NULL */
     bool disabled;                     /* kap_handler_env.disabled */
-    _Atomic bool retired;              /* no longer defined: see alerts/notify/retired_handlers.h */
+    _Atomic bool is_retired;           /* no longer defined: see alerts/notify/retired_handlers.h */
 };
 
 static inline bool kap_handler_has_groups(const struct kap_handler *h)
@@ -54,7 +54,7 @@ enum kap_status kap_handler_new(const struct kap_handler_type *type, const struc
 enum kap_status kap_handler_new_inline(const struct kap_graph_handler *h, struct kap_graph *graph, struct kap_str id,
                                        const struct kap_handler_env *env, struct kap_handler **ret,
                                        struct kap_error *err);
-bool kap_handler_is_on(const struct kap_handler *h, int64_t wall_ns); /* whether its hours include this time */
+bool kap_handler_is_in_hours(const struct kap_handler *h, int64_t wall_ns); /* whether its hours include this time */
 struct kap_handler *kap_handler_ref(struct kap_handler *h);
 void kap_handler_unref(struct kap_handler *h); /* NULL is fine */
 

@@ -62,7 +62,7 @@ static enum kap_status read_flag(const char *key, const json_t *v, bool *ret, st
     return KAP_OK;
 }
 
-static enum kap_status read_end(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+static enum kap_status read_always_end(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     bool always = false;
     KAP_TRY(read_flag("always-end", v, &always, err));
@@ -70,7 +70,7 @@ static enum kap_status read_end(struct kap_handler_rules *r, const json_t *v, st
     return KAP_OK;
 }
 
-static enum kap_status read_silences(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+static enum kap_status read_ignore_silences(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     return read_flag("ignore-silences", v, &r->ignores_silences, err);
 }
@@ -100,13 +100,13 @@ static enum kap_status read_group_labels(struct kap_grouping *g, const json_t *v
 }
 
 /* A small number is refused, as its writer means seconds. */
-static enum kap_status read_group_time(const json_t *v, int64_t least_ns, int64_t *ret_ns, struct kap_error *err)
+static enum kap_status read_group_time(const json_t *v, int64_t min_ns, int64_t *ret_ns, struct kap_error *err)
 {
     *ret_ns = json_is_integer(v) ? json_integer_value(v) : -1;
     if (json_is_string(v))
         KAP_TRY(kap_parse_typed_duration(kap_json_text(v), ret_ns, err));
-    if (*ret_ns < least_ns || (*ret_ns && *ret_ns < KAP_MS) || *ret_ns > 3650 * (24 * KAP_HOUR))
-        return kap_fail(err, KAP_EINVAL, "must be a duration from %ds to 3650d, like \"30s\"", (int)(least_ns / KAP_S));
+    if (*ret_ns < min_ns || (*ret_ns && *ret_ns < KAP_MS) || *ret_ns > 3650 * (24 * KAP_HOUR))
+        return kap_fail(err, KAP_EINVAL, "must be a duration from %ds to 3650d, like \"30s\"", (int)(min_ns / KAP_S));
     return KAP_OK;
 }
 
@@ -145,7 +145,8 @@ bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const j
                            struct kap_error *err)
 {
     static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *, struct kap_error *) = {
-        read_deliver, read_hours, read_zone, read_repeat, read_silences, read_end, read_fallback, read_group
+        read_deliver,         read_hours,      read_zone,     read_repeat,
+        read_ignore_silences, read_always_end, read_fallback, read_group
     };
     for (size_t i = 0; kap_handler_rule_names[i]; i++)
         if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
@@ -155,7 +156,7 @@ bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const j
     return false;
 }
 
-static void hours_json(const struct kap_handler_rules *r, struct kap_json *j)
+static void write_hours(const struct kap_handler_rules *r, struct kap_json *j)
 {
     kap_json_key(j, "hours");
     kap_json_array(j);
@@ -188,7 +189,7 @@ void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *
     if (r->deliver != KAP_DELIVER_BY_KIND)
         kap_json_member_cstr(j, "deliver", deliver_names[r->deliver]);
     if (r->nhours)
-        hours_json(r, j);
+        write_hours(r, j);
     if (r->zone[0])
         kap_json_member_cstr(j, "zone", r->zone);
     if (r->repeat_ns)

@@ -21,7 +21,7 @@ struct kap_grouping { /* see alerts/state/groups.c */
 
 struct kap_handler_rules {
     enum kap_deliver deliver; /* KAP_DELIVER_BY_KIND: the default of the handler's kind */
-    struct kap_window hours[KAP_WINDOWS_MOST];
+    struct kap_window hours[KAP_WINDOWS_MAX];
     size_t nhours; /* 0: always */
     char zone[KAP_HANDLER_ZONE];
     int64_t repeat_ns; /* 0: never */

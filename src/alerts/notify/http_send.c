@@ -22,11 +22,11 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static size_t take_body(char *p, size_t size, size_t n, void *ctx)
+static size_t on_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *b = ctx;
-    const size_t room = KAP_HTTP_REPLY_BYTES - KAP_MIN(b->n, (size_t)KAP_HTTP_REPLY_BYTES);
-    kap_buf_addn(b, p, KAP_MIN(size * n, room));
+    const size_t space = KAP_HTTP_RESPONSE_BYTES - KAP_MIN(b->n, (size_t)KAP_HTTP_RESPONSE_BYTES);
+    kap_buf_addn(b, p, KAP_MIN(size * n, space));
     return size * n;
 }
 
@@ -35,11 +35,11 @@ static size_t take_body(char *p, size_t size, size_t n, void *ctx)
  * reused connection the kernel delays that acknowledgement by 40 ms. libcurl does not report the socket of a request,
  * only its local port. So the opened sockets are stored here. */
 
-enum { SOCKETS = 256 }; /* beyond this number some sockets use delayed acknowledgements */
+enum { SOCKETS_MAX = 256 }; /* beyond this number some sockets use delayed acknowledgements */
 
 static struct {
     kap_mutex lock;
-    int fds[SOCKETS];
+    int fds[SOCKETS_MAX];
     size_t n;
 } sockets = { .lock = KAP_MUTEX("notify/http_send") };
 
@@ -51,9 +51,9 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
         return CURL_SOCKET_BAD;
     }
     const int fd = socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
-    s->has_tried = s->is_connecting = true;
+    s->has_tried_to_connect = s->is_connecting = true;
     kap_lock(&sockets.lock);
-    if (fd >= 0 && sockets.n < SOCKETS)
+    if (fd >= 0 && sockets.n < SOCKETS_MAX)
         sockets.fds[sockets.n++] = fd;
     kap_unlock(&sockets.lock);
     return fd;
@@ -69,7 +69,7 @@ static int close_socket(void *ctx, curl_socket_t fd)
     return close(fd);
 }
 
-static int port_of(int fd)
+static int get_local_port(int fd)
 {
     union {
         struct sockaddr any;
@@ -83,21 +83,21 @@ static int port_of(int fd)
 }
 
 /* Called right before the request is sent. */
-static int note_socket(void *ctx, char *remote, char *local, int remote_port, int local_port)
+static int on_before_request(void *ctx, char *remote, char *local, int remote_port, int local_port)
 {
     struct kap_http_send *s = ctx;
     s->is_connecting = false;
     s->fd = -1;
     kap_lock(&sockets.lock);
     for (size_t i = 0; i < sockets.n && s->fd < 0; i++)
-        if (port_of(sockets.fds[i]) == local_port)
+        if (get_local_port(sockets.fds[i]) == local_port)
             s->fd = sockets.fds[i];
     kap_unlock(&sockets.lock);
     s->cleared_ns = kap_clock_mono(&kap_clock_system);
-    return kap_may_leave(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+    return kap_may_send(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
-bool kap_http_send_recall(const struct kap_http_send *s)
+bool kap_http_send_cancel(const struct kap_http_send *s)
 {
     const struct linger none = { .l_onoff = 1 }; /* closing the connection drops data that were not acknowledged */
     int unsent = 0;
@@ -107,7 +107,7 @@ bool kap_http_send_recall(const struct kap_http_send *s)
 
 /* The process may be suspended between the check of its lease and the write, and the kernel goes on sending meanwhile. Only the
  * kernel knows when the request has left. */
-void kap_http_send_check_time(struct kap_http_send *s)
+void kap_http_send_check_late(struct kap_http_send *s)
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
@@ -117,7 +117,7 @@ void kap_http_send_check_time(struct kap_http_send *s)
                   waited_ns - info.tcpi_last_data_sent * KAP_MS > KAP_LATE_NS;
 }
 
-static size_t take_header(char *p, size_t size, size_t n, void *ctx)
+static size_t on_header(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_http_send *s = ctx;
     const int on = 1;
@@ -128,25 +128,25 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200) /* lower ones precede the final response */
         s->status = status;
-    kap_http_send_check_time(s);
+    kap_http_send_check_late(s);
     if (s->fd >= 0)
         setsockopt(s->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
     return size * n;
 }
 
 /* Identifies the event, so that an endpoint can detect a repetition (draft-ietf-httpapi-idempotency-key-header). */
-static void add_key(struct kap_http_send *s, const struct kap_event *ev)
+static void add_idempotency_key(struct kap_http_send *s, const struct kap_event *ev)
 {
     char key[KAP_EVENT_KEY_LEN + 1];
-    kap_event_key(ev, key);
+    kap_event_format_key(ev, key);
     s->headers = curl_slist_append(s->headers, kap_arena_printf(s->arena, "Idempotency-Key: %s", key));
 }
 
-static void set_body(struct kap_http_send *s)
+static void set_url_and_body(struct kap_http_send *s)
 {
     const struct kap_http_out *o = &s->out;
     s->blocked[0] = '\0';
-    s->has_tried = false;
+    s->has_tried_to_connect = false;
     kap_http_url(s->easy, o->url);
     curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETDATA, s);
@@ -159,7 +159,7 @@ static void set_request(struct kap_http_send *s)
 {
     CURL *e = s->easy;
     const struct kap_http_out *o = &s->out;
-    set_body(s);
+    set_url_and_body(s);
     if (o->method)
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, o->method);
     for (size_t i = 0; o->headers && o->headers[i]; i++)
@@ -186,34 +186,35 @@ static void set_transport(struct kap_http_send *s)
     kap_http_limit_silence(e);
     curl_easy_setopt(e, CURLOPT_PRIVATE, s);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error);
-    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(e, CURLOPT_WRITEDATA, &s->body);
-    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, take_header);
+    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(e, CURLOPT_HEADERDATA, s);
     curl_easy_setopt(e, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
-    curl_easy_setopt(e, CURLOPT_PREREQFUNCTION, note_socket);
+    curl_easy_setopt(e, CURLOPT_PREREQFUNCTION, on_before_request);
     curl_easy_setopt(e, CURLOPT_PREREQDATA, s);
-    curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, s->env.careful ? 1L : 0L); /* an old connection may not work any more */
+    curl_easy_setopt(e, CURLOPT_FRESH_CONNECT,
+                     s->env.must_verify_connection ? 1L : 0L); /* an old connection may not work any more */
     curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L); /* headers of a proxy are not part of the response */
 }
 
 /* A proxy in front of a service may reject large requests with 413, even if the service itself has no limit. */
 #define LARGE_BYTES ((size_t)100 << 10)
 
-static enum kap_status build(const struct kap_handler_type *type, const void *options,
-                             const struct kap_handler_env *env, const struct kap_event *ev, struct kap_http_send *s,
-                             struct kap_error *err)
+static enum kap_status build_request(const struct kap_handler_type *type, const void *options,
+                                     const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_http_send *s, struct kap_error *err)
 {
-    const struct kap_event sendable = type->wants_text ? kap_event_with_text(ev, s->arena) : kap_event_borrow(ev);
+    const struct kap_event sendable = type->requires_message ? kap_event_with_text(ev, s->arena) : kap_event_borrow(ev);
     const struct kap_event bare = kap_event_without_data(&sendable);
     struct kap_http_out without_data = { 0 };
     KAP_TRY(type->build(options, env, &sendable, s->arena, &s->out, err));
     if (s->out.body.n <= LARGE_BYTES)
         return KAP_OK;
     KAP_TRY(type->build(options, env, &bare, s->arena, &without_data, err));
-    if (type->body_bytes && s->out.body.n > type->body_bytes)
+    if (type->max_body_bytes && s->out.body.n > type->max_body_bytes)
         s->out.body = without_data.body;
-    s->without_data = without_data.body;
+    s->short_body = without_data.body;
     return KAP_OK;
 }
 
@@ -230,8 +231,8 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
     if (status == KAP_OK)
         status = kap_service_choose(type, rendered, &chosen, err);
     if (status == KAP_OK)
-        status = build(type, rendered, &chosen, ev, s, err);
-    if (status == KAP_OK && env->say)
+        status = build_request(type, rendered, &chosen, ev, s, err);
+    if (status == KAP_OK && env->record_content)
         s->secrets = kap_sent_secrets(type, rendered, &chosen, s->arena);
     if (status != KAP_OK) {
         kap_http_send_free(s);
@@ -250,7 +251,7 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
     }
     s->env = *env;
     set_transport(s);
-    add_key(s, ev);
+    add_idempotency_key(s, ev);
     set_request(s);
     *ret = s;
     return KAP_OK;
@@ -272,16 +273,16 @@ void kap_http_send_free(struct kap_http_send *s)
 
 /* 303 means that the event was accepted and names a page with more information. A response with the time of a retry is
  * a temporary rejection. 407 is from a proxy, not from the endpoint. */
-static enum kap_verdict by_status(long status, bool says_when)
+static enum kap_verdict evaluate_status(long status, bool has_retry_after)
 {
     if (status / 100 == 2 || status == 303)
         return KAP_SENT;
-    const bool passes = status == 407 || status == 408 || status == 425 || status == 429 || status / 100 == 5;
-    return passes || (status / 100 == 4 && says_when) ? KAP_RETRY : KAP_GIVE_UP;
+    const bool is_temporary = status == 407 || status == 408 || status == 425 || status == 429 || status / 100 == 5;
+    return is_temporary || (status / 100 == 4 && has_retry_after) ? KAP_RETRY : KAP_GIVE_UP;
 }
 
 /* "a.b" of a JSON tree; NULL: there is none. */
-static const json_t *member_at(const json_t *tree, const char *path)
+static const json_t *find_member(const json_t *tree, const char *path)
 {
     while (tree && *path) {
         const size_t n = strcspn(path, ".");
@@ -308,57 +309,58 @@ static void add_values(const json_t *v, struct kap_buf *b)
     }
 }
 
-static bool rule_fits(const struct kap_http_rule *r, long status, const json_t *tree, struct kap_str body)
+static bool rule_matches(const struct kap_http_rule *r, long status, const json_t *tree, struct kap_str body)
 {
     if (r->status && r->status != (r->status < 10 ? status / 100 : status))
         return false;
     if (!r->member)
         return !r->value || memmem(body.p, body.n, r->value, strlen(r->value));
-    const json_t *v = member_at(tree, r->member);
+    const json_t *v = find_member(tree, r->member);
     KAP_AUTO_BUF struct kap_buf text = { .max = 4096 };
     add_values(v, &text);
     return v && (!r->value || kap_str_is(kap_buf_str(&text), r->value));
 }
 
 /* The rule that applies. If no rule of the type matches, the status decides. */
-static struct kap_http_rule rule_of(const struct kap_http_send *s, const struct kap_handler_type *type,
-                                    const json_t *tree, struct kap_str body)
+static struct kap_http_rule choose_rule(const struct kap_http_send *s, const struct kap_handler_type *type,
+                                        const json_t *tree, struct kap_str body)
 {
     for (const struct kap_http_rule *r = type->rules; r && (r->status || r->member || r->value); r++)
-        if (rule_fits(r, s->status, tree, body))
+        if (rule_matches(r, s->status, tree, body))
             return *r;
     if (s->status / 100 == 2 && type->error_member && kap_http_is_page(body))
         return (struct kap_http_rule){ .verdict = KAP_GIVE_UP };
     curl_off_t after_s = 0;
     curl_easy_getinfo(s->easy, CURLINFO_RETRY_AFTER, &after_s);
-    return (struct kap_http_rule){ .verdict = by_status(s->status, after_s > 0) };
+    return (struct kap_http_rule){ .verdict = evaluate_status(s->status, after_s > 0) };
 }
 
 /* The pause may be in the header, as seconds or as a date, or in the body of the response. */
-static int64_t pause_of(const struct kap_http_send *s, const struct kap_handler_type *type, const json_t *tree,
-                        int least_s)
+static int64_t get_requested_pause(const struct kap_http_send *s, const struct kap_handler_type *type,
+                                   const json_t *tree, int min_s)
 {
     curl_off_t after_s = 0;
     curl_easy_getinfo(s->easy, CURLINFO_RETRY_AFTER, &after_s);
-    const double in_body = type->pause_member ? json_number_value(member_at(tree, type->pause_member)) : 0;
-    const double longest = KAP_MAX(KAP_MAX((double)after_s, in_body), (double)least_s);
+    const double in_body = type->pause_member ? json_number_value(find_member(tree, type->pause_member)) : 0;
+    const double longest = KAP_MAX(KAP_MAX((double)after_s, in_body), (double)min_s);
     return (int64_t)(KAP_MIN(longest, 24 * 3600.0) * (double)KAP_S);
 }
 
 /* Appends the error message of the service, if possible only that. */
-static void reason(const struct kap_handler_type *type, const json_t *tree, struct kap_str body, struct kap_buf *why)
+static void add_error_message(const struct kap_handler_type *type, const json_t *tree, struct kap_str body,
+                              struct kap_buf *why)
 {
     for (const char *p = type->error_member; p && *p;) {
         const size_t n = strcspn(p, ",");
         KAP_AUTO_FREE char *path = kap_strndup(p, n);
-        const json_t *v = member_at(tree, path);
+        const json_t *v = find_member(tree, path);
         if (v && why->n)
             kap_buf_adds(why, ": ");
         add_values(v, why);
         p += n + (p[n] == ',');
     }
     if (why->n == 0) {
-        body = kap_http_words(body);
+        body = kap_http_error_text(body);
         kap_buf_addn(why, body.p, KAP_MIN(body.n, (size_t)256));
     }
 }
@@ -373,13 +375,13 @@ static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
     return code == CURLE_OPERATION_TIMEDOUT && !s->is_connecting && request > 0 && (size_t)sent >= s->out.body.n;
 }
 
-enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
-                                     struct kap_error *err)
+enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
+                                        struct kap_error *err)
 {
     kap_http_note_result(s->easy, code);
     const struct kap_url url = kap_url_split_leniently(s->out.url);
     const struct kap_str host = url.has_scheme ? url.address : KAP_STR("(no URL)");
-    if (s->status == 0 && s->blocked[0] && !s->has_tried && code == CURLE_COULDNT_CONNECT) {
+    if (s->status == 0 && s->blocked[0] && !s->has_tried_to_connect && code == CURLE_COULDNT_CONNECT) {
         kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->blocked);
         return KAP_GIVE_UP;
     }
@@ -391,11 +393,11 @@ enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_h
     }
     const struct kap_str body = kap_buf_str(&s->body);
     json_t *tree = json_loadb(body.p, body.n, 0, NULL);
-    const struct kap_http_rule rule = rule_of(s, type, tree, body);
+    const struct kap_http_rule rule = choose_rule(s, type, tree, body);
     if (rule.verdict != KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf why = { .max = 512 };
-        reason(type, tree, body, &why);
-        s->pause_ns = rule.verdict == KAP_RETRY ? pause_of(s, type, tree, rule.pause_s) : 0;
+        add_error_message(type, tree, body, &why);
+        s->pause_ns = rule.verdict == KAP_RETRY ? get_requested_pause(s, type, tree, rule.pause_s) : 0;
         kap_fail(err, KAP_EIO, "%.*s answered %ld%s%.*s", KAP_STR_ARG(host), s->status, why.n ? ": " : "",
                  KAP_STR_ARG(kap_buf_str(&why)));
     }
@@ -428,37 +430,37 @@ static void drop_credentials(struct kap_http_send *s)
 }
 
 /* Follows a redirect: the event was not accepted yet. */
-static bool follow(struct kap_http_send *s)
+static bool follow_redirect(struct kap_http_send *s)
 {
     enum { MOST = 10 };
     char *to = NULL;
     if (s->status != 301 && s->status != 302 && s->status != 307 && s->status != 308)
         return false;
     curl_easy_getinfo(s->easy, CURLINFO_REDIRECT_URL, &to);
-    if (!to || s->moved == MOST)
+    if (!to || s->redirects == MOST)
         return false;
     const struct kap_str url = kap_arena_str(s->arena, kap_str(to));
     if (!is_trusted(s, url))
         drop_credentials(s);
     s->out.url = url;
-    s->moved++;
+    s->redirects++;
     return true;
 }
 
 /* Changes the request as the response requires. */
-static bool amend(struct kap_http_send *s, const struct kap_handler_type *type)
+static bool amend_request(struct kap_http_send *s, const struct kap_handler_type *type)
 {
     enum { MOST = 3 }; /* such as without markup, with the new ID of a chat, and once more */
-    if (s->amended == MOST)
+    if (s->amendments == MOST)
         return false;
-    s->amended++;
-    if (s->status == 413 && s->without_data.n && s->out.body.n > s->without_data.n) {
-        s->out.body = s->without_data;
+    s->amendments++;
+    if (s->status == 413 && s->short_body.n && s->out.body.n > s->short_body.n) {
+        s->out.body = s->short_body;
         return true;
     }
-    if (s->status == 421 && !s->parted) { /* the connection is to another server */
+    if (s->status == 421 && !s->has_reconnected) { /* the connection is to another server */
         curl_easy_setopt(s->easy, CURLOPT_FRESH_CONNECT, 1L);
-        s->parted = true;
+        s->has_reconnected = true;
         return true;
     }
     return type->amend && type->amend(&s->out, s->status, kap_buf_str(&s->body), s->arena);
@@ -466,18 +468,18 @@ static bool amend(struct kap_http_send *s, const struct kap_handler_type *type)
 
 bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code)
 {
-    if (code != CURLE_OK || (!follow(s) && !amend(s, type)))
+    if (code != CURLE_OK || (!follow_redirect(s) && !amend_request(s, type)))
         return false;
     kap_buf_reset(&s->body);
     s->status = 0;
-    set_body(s);
+    set_url_and_body(s);
     return true;
 }
 
 /* Handlers that do not use HTTP. */
-static enum kap_verdict attempt_other(const struct kap_handler_type *type, const void *options,
-                                      const struct kap_handler_env *env, const struct kap_event *ev,
-                                      struct kap_error *err)
+static enum kap_verdict attempt_without_http(const struct kap_handler_type *type, const void *options,
+                                             const struct kap_handler_env *env, const struct kap_event *ev,
+                                             struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_handler_env chosen = *env;
@@ -505,7 +507,7 @@ enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const 
         return KAP_GIVE_UP;
     }
     if (!type->build)
-        return attempt_other(type, options, env, ev, err);
+        return attempt_without_http(type, options, env, ev, err);
     struct kap_http_send *s;
     const enum kap_status status = kap_http_send_new(type, options, env, ev, NULL, &s, err);
     if (status != KAP_OK)
@@ -513,7 +515,7 @@ enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const 
     CURLcode code = kap_http_perform(s->easy, NULL);
     while (kap_http_send_again(s, type, code))
         code = kap_http_perform(s->easy, NULL);
-    const enum kap_verdict verdict = kap_http_send_judge(s, type, code, err);
+    const enum kap_verdict verdict = kap_http_send_evaluate(s, type, code, err);
     kap_http_send_free(s);
     return verdict;
 }

@@ -8,7 +8,7 @@
 #include <curl/curl.h>
 
 #define KAP_HTTP_TIMEOUT_NS INT64_C(30000000000) /* default timeout of a request */
-#define KAP_HTTP_REPLY_BYTES 65536               /* of a response that are kept */
+#define KAP_HTTP_RESPONSE_BYTES 65536            /* of a response that are kept */
 
 struct kap_http_send {
     CURL *easy;
@@ -17,16 +17,16 @@ struct kap_http_send {
     struct curl_slist *headers;
     struct kap_buf body; /* of the response */
     char error[CURL_ERROR_SIZE];
-    char blocked[96]; /* the address that was blocked (base/blocked_addresses.h); "": none */
-    bool has_tried;   /* it tried to connect to an address that is not blocked */
-    int fd;           /* of the connection; -1: unknown */
+    char blocked[96];          /* the address that was blocked (base/blocked_addresses.h); "": none */
+    bool has_tried_to_connect; /* it tried to connect to an address that is not blocked */
+    int fd;                    /* of the connection; -1: unknown */
     struct kap_handler_env env;
     struct kap_strings secrets; /* that the request may contain: see alerts/notify/sent_content.h */
     struct kap_str
-        without_data; /* a shorter body, for endpoints that reject the request as too large; empty: it is not large */
-    unsigned amended, moved; /* how often a response changed the request, or redirected it */
-    bool parted;             /* a connection to the wrong server was closed */
-    /* After kap_http_send_judge(): how long the endpoint wants no further request; 0: not specified. */
+        short_body; /* a shorter body, for endpoints that reject the request as too large; empty: it is not large */
+    unsigned amendments, redirects; /* how often a response changed the request, or redirected it */
+    bool has_reconnected;           /* a connection to the wrong server was closed */
+    /* After kap_http_send_evaluate(): how long the endpoint wants no further request; 0: not specified. */
     int64_t pause_ns;
     int64_t cleared_ns; /* monotonic: when the request was allowed to leave */
     bool is_connecting; /* libcurl also opens a new connection when a reused one has failed */
@@ -44,13 +44,13 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
 bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code);
 /* Tries to cancel a request. False: the endpoint's host has received it. True: it will not arrive once its transfer was
  * ended. */
-bool kap_http_send_recall(const struct kap_http_send *s);
-void kap_http_send_check_time(struct kap_http_send *s); /* sets `is_late`, while its connection is open */
+bool kap_http_send_cancel(const struct kap_http_send *s);
+void kap_http_send_check_late(struct kap_http_send *s); /* sets `is_late`, while its connection is open */
 void kap_http_send_free(struct kap_http_send *s);       /* NULL is fine; not while it is in a multi handle */
 /* The verdict on an ended transfer. For all but KAP_SENT, err has the reason. Messages name the host, never the path or
  * query, which may hold a token. */
-enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
-                                     struct kap_error *err);
+enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
+                                        struct kap_error *err);
 /* One attempt of any external handler, on the calling thread: for service tests. */
 enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,
                                      const struct kap_handler_env *env, const struct kap_event *ev,

@@ -5,7 +5,7 @@
 #include "base/percent.h"
 #include "base/url.h"
 
-static void add_part(struct kap_buf *out, struct kap_str s)
+static void add_path_segment(struct kap_buf *out, struct kap_str s)
 {
     kap_buf_addc(out, '/');
     kap_url_escape_part(out, s);
@@ -22,8 +22,8 @@ void kap_alert_link(struct kap_str console_url, struct kap_str topic, struct kap
 {
     add_base(out, console_url);
     kap_buf_adds(out, "/alerts");
-    add_part(out, topic);
-    add_part(out, id);
+    add_path_segment(out, topic);
+    add_path_segment(out, id);
 }
 
 bool kap_template_has_link(struct kap_str text)
@@ -56,19 +56,19 @@ struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena
 /* --- all links of a notification --- */
 
 /* The URLs of members that run, then the others. */
-static size_t order(const struct kap_link_env *env, struct kap_str ret[KAP_CONSOLES_MAX])
+static size_t sort_consoles(const struct kap_link_env *env, struct kap_str ret[KAP_CONSOLES_MAX])
 {
     size_t n = 0;
     for (unsigned down = 0; down < 2; down++)
         for (size_t i = 0; i < KAP_MIN(env->consoles.n, (size_t)KAP_CONSOLES_MAX); i++)
-            if ((env->down >> i & 1) == down)
+            if ((env->down_mask >> i & 1) == down)
                 ret[n++] = env->consoles.v[i];
     return n;
 }
 
 /* A message about several alerts leads to the list. */
-static struct kap_str page_at(struct kap_str console, const struct kap_link_env *env, const struct kap_event *ev,
-                              struct kap_arena *arena)
+static struct kap_str make_page_url(struct kap_str console, const struct kap_link_env *env, const struct kap_event *ev,
+                                    struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     if (env->is_summary) {
@@ -80,42 +80,43 @@ static struct kap_str page_at(struct kap_str console, const struct kap_link_env 
     return kap_arena_str(arena, kap_buf_str(&url));
 }
 
-static struct kap_str answer_at(struct kap_str console, const char *token, const char *what, struct kap_arena *arena)
+static struct kap_str make_action_url(struct kap_str console, const char *token, const char *query,
+                                      struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     add_base(&url, console);
-    kap_buf_addf(&url, KAP_ACTION_LINK_PATH "%s%s", token, what);
+    kap_buf_addf(&url, KAP_ACTION_LINK_PATH "%s%s", token, query);
     return kap_arena_str(arena, kap_buf_str(&url));
 }
 
 struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_arena *arena)
 {
     const struct kap_link_env *links = &env->links;
-    struct kap_links ret = { .page = KAP_STR(""), .anything = KAP_STR("") };
+    struct kap_links ret = { .page = KAP_STR(""), .single_url = KAP_STR("") };
     struct kap_str consoles[KAP_CONSOLES_MAX];
-    char token[KAP_ACTION_LINK_TOKEN + 1];
-    const size_t n = order(links, consoles);
+    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
+    const size_t n = sort_consoles(links, consoles);
     if (n == 0)
         return ret;
-    const bool has_answers = links->token && (!links->is_summary || links->is_incident) && ev->level != KAP_LEVEL_OK &&
+    const bool has_actions = links->token && (!links->is_summary || links->is_incident) && ev->level != KAP_LEVEL_OK &&
                              links->token(env->ctx, links, ev, token);
     ret.all = KAP_ARENA_ARRAY(arena, struct kap_link, n + 2);
-    ret.page = ret.anything = page_at(consoles[0], links, ev, arena);
+    ret.page = ret.single_url = make_page_url(consoles[0], links, ev, arena);
     ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), ret.page };
-    if (has_answers) {
-        ret.anything = answer_at(consoles[0], token, "", arena);
+    if (has_actions) {
+        ret.single_url = make_action_url(consoles[0], token, "", arena);
         ret.all[ret.n++] = (struct kap_link){ KAP_STR("Acknowledge"),
-                                              answer_at(consoles[0], token, "?do=take", arena) };
+                                              make_action_url(consoles[0], token, "?do=take", arena) };
         if (!links->is_summary)
             ret.all[ret.n++] = (struct kap_link){ KAP_STR("Silence 2 h"),
-                                                  answer_at(consoles[0], token, "?do=silence", arena) };
-        ret.nanswers = ret.n - 1;
+                                                  make_action_url(consoles[0], token, "?do=silence", arena) };
+        ret.nactions = ret.n - 1;
     }
     for (size_t i = 1; i < n; i++) {
         const struct kap_str host = kap_url_split(consoles[i]).address;
         ret.all[ret.n++] = (struct kap_link){ kap_str(kap_arena_printf(arena, "at %.*s", KAP_STR_ARG(host))),
-                                              has_answers ? answer_at(consoles[i], token, "", arena)
-                                                          : page_at(consoles[i], links, ev, arena) };
+                                              has_actions ? make_action_url(consoles[i], token, "", arena)
+                                                          : make_page_url(consoles[i], links, ev, arena) };
     }
     return ret;
 }

@@ -26,10 +26,10 @@ struct kap_link {
 };
 
 struct kap_links {
-    struct kap_str page;     /* the alert on the console; "": there are no links */
-    struct kap_link *all;    /* for people, beginning with the page */
-    size_t n, nanswers;      /* nanswers: of those behind the page; a POST to their URL is the answer itself */
-    struct kap_str anything; /* the one link for services that take no more */
+    struct kap_str page;       /* the alert on the console; "": there are no links */
+    struct kap_link *all;      /* for people, beginning with the page */
+    size_t n, nactions;        /* nanswers: of those behind the page; a POST to their URL is the answer itself */
+    struct kap_str single_url; /* the one link for services that take no more */
 };
 
 struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct kap_event *ev,

@@ -9,8 +9,8 @@
 /* A name in the expression, with its replacement for events without a tag of that name. */
 struct name {
     const struct kap_sym *key;
-    const struct kap_sym *asked; /* `key` stands for isPresent("asked"); NULL: for a value */
-    bool is_number;              /* it is compared with a number */
+    const struct kap_sym *tested; /* `key` stands for isPresent("asked"); NULL: for a value */
+    bool is_number;               /* it is compared with a number */
 };
 
 struct kap_match {
@@ -18,7 +18,7 @@ struct kap_match {
     struct kap_lambda_state *state;
     struct kap_arena *scratch;
     struct name *names;
-    struct kap_field *made; /* one for each name */
+    struct kap_field *substitutes; /* one for each name */
     size_t n, cap;
     char *type_error; /* NULL: it has none */
 };
@@ -26,7 +26,7 @@ struct kap_match {
 static struct kap_value changed(const void *ctx)
 {
     const struct kap_event *ev = ctx;
-    return kap_value_b(ev->level != ev->before);
+    return kap_value_b(ev->level != ev->level_before);
 }
 
 static struct kap_value level(const void *ctx)
@@ -84,14 +84,14 @@ static void add_name(struct kap_match *m, const struct name *name)
 }
 
 /* Replaces isPresent("x") by a separate name, as "x" itself always has a value. */
-static void replace_question(struct kap_match *m, struct kap_expr *e, struct kap_arena *arena)
+static void replace_is_present(struct kap_match *m, struct kap_expr *e, struct kap_arena *arena)
 {
-    const struct kap_str asked = e->args[0]->name,
-                         key = kap_str(kap_arena_printf(arena, "isPresent(\"%.*s\")", KAP_STR_ARG(asked)));
+    const struct kap_str tested = e->args[0]->name,
+                         key = kap_str(kap_arena_printf(arena, "isPresent(\"%.*s\")", KAP_STR_ARG(tested)));
     e->kind = KAP_EXPR_REFERENCE;
     e->name = key;
     e->nargs = 0;
-    add_name(m, &(struct name){ .key = kap_sym(key), .asked = kap_sym(asked) });
+    add_name(m, &(struct name){ .key = kap_sym(key), .tested = kap_sym(tested) });
 }
 
 static bool is_number(const struct kap_expr *e)
@@ -100,24 +100,24 @@ static bool is_number(const struct kap_expr *e)
 }
 
 /* Collects the names, and replaces what lambdas do not support. `beside`: the other side of a comparison, or NULL. */
-static enum kap_status prepare(struct kap_match *m, struct kap_expr *e, const struct kap_expr *beside,
-                               struct kap_arena *arena, struct kap_error *err)
+static enum kap_status rewrite_expr(struct kap_match *m, struct kap_expr *e, const struct kap_expr *other_operand,
+                                    struct kap_arena *arena, struct kap_error *err)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return KAP_OK;
     if (e->kind == KAP_EXPR_IDENTIFIER)
         return replace_constant(e, err);
     if (e->kind == KAP_EXPR_REFERENCE)
-        add_name(m, &(struct name){ .key = kap_sym(e->name), .is_number = is_number(beside) });
+        add_name(m, &(struct name){ .key = kap_sym(e->name), .is_number = is_number(other_operand) });
     if (e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "isPresent") && e->nargs == 1 &&
         e->args[0]->kind == KAP_EXPR_REFERENCE) {
-        replace_question(m, e, arena);
+        replace_is_present(m, e, arena);
         return KAP_OK;
     }
-    KAP_TRY(prepare(m, e->left, e->right, arena, err));
-    KAP_TRY(prepare(m, e->right, e->left, arena, err));
+    KAP_TRY(rewrite_expr(m, e->left, e->right, arena, err));
+    KAP_TRY(rewrite_expr(m, e->right, e->left, arena, err));
     for (size_t i = 0; i < e->nargs; i++)
-        KAP_TRY(prepare(m, e->args[i], NULL, arena, err));
+        KAP_TRY(rewrite_expr(m, e->args[i], NULL, arena, err));
     return KAP_OK;
 }
 
@@ -140,7 +140,7 @@ static enum kap_status compile(struct kap_match *m, struct kap_str text, struct 
         return kap_wrap(err, "invalid match expression");
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_expr *e = kap_expr_copy(arena, kap_tick_lambda_expr(parsed));
-    enum kap_status status = prepare(m, e, NULL, arena, err);
+    enum kap_status status = rewrite_expr(m, e, NULL, arena, err);
     if (status == KAP_OK && kap_lambda_new(e, functions, &m->lambda, err) != KAP_OK)
         status = kap_wrap(err, "invalid match expression");
     if (status == KAP_OK && !(kap_lambda_types(e, functions, note_type_error, m) & 1U << KAP_BOOL))
@@ -159,7 +159,7 @@ enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struc
     }
     m->state = kap_lambda_state_new(m->lambda);
     m->scratch = kap_arena_new();
-    m->made = KAP_ARRAY(struct kap_field, m->n + 1);
+    m->substitutes = KAP_ARRAY(struct kap_field, m->n + 1);
     *ret = m;
     return KAP_OK;
 }
@@ -168,7 +168,7 @@ const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i)
 {
     if (i >= m->n)
         return NULL;
-    return m->names[i].asked ? m->names[i].asked : m->names[i].key;
+    return m->names[i].tested ? m->names[i].tested : m->names[i].key;
 }
 
 void kap_match_free(struct kap_match *m)
@@ -179,12 +179,12 @@ void kap_match_free(struct kap_match *m)
     kap_lambda_free(m->lambda);
     kap_arena_free(m->scratch);
     kap_free(m->names);
-    kap_free(m->made);
+    kap_free(m->substitutes);
     kap_free(m->type_error);
     kap_free(m);
 }
 
-static const struct kap_value *field_of(const struct kap_event *ev, const struct kap_sym *key)
+static const struct kap_value *find_field(const struct kap_event *ev, const struct kap_sym *key)
 {
     for (size_t i = 0; i < ev->nfields; i++)
         if (ev->fields[i].key == key)
@@ -197,27 +197,28 @@ static const struct kap_str *find_label(const struct kap_event *ev, const struct
 {
     if (ev->task.n && kap_str_is(kap_sym_str(key), "alertname"))
         return kap_event_get_alertname(ev);
-    const bool has_topic = kap_event_is_posted(ev) && !ev->published && !kap_str_is(ev->topic, KAP_POSTED_TOPIC);
+    const bool has_topic = kap_event_is_posted(ev) && !ev->publish_count && !kap_str_is(ev->topic, KAP_POSTED_TOPIC);
     return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
 }
 
 /* The value of a name that is not a tag of the event: its field or label, else a missing value, which is an empty string and not
  * a number. */
-static struct kap_field make(const struct kap_event *ev, const struct name *name)
+static struct kap_field make_substitute(const struct kap_event *ev, const struct name *name)
 {
-    if (name->asked)
-        return (struct kap_field){ name->key, kap_value_b(kap_tags_get(ev->tags, name->asked) ||
-                                                          field_of(ev, name->asked) || find_label(ev, name->asked)) };
+    if (name->tested)
+        return (struct kap_field){ name->key,
+                                   kap_value_b(kap_tags_get(ev->tags, name->tested) || find_field(ev, name->tested) ||
+                                               find_label(ev, name->tested)) };
     if (kap_tags_get(ev->tags, name->key))
         return (struct kap_field){ 0 };
-    const struct kap_value *v = field_of(ev, name->key);
+    const struct kap_value *v = find_field(ev, name->key);
     const struct kap_str *label = v ? NULL : find_label(ev, name->key);
     if (label)
         return (struct kap_field){ name->key, kap_value_s(*label) };
     return (struct kap_field){ name->key, v ? *v : name->is_number ? kap_value_f(NAN) : kap_value_s(KAP_STR("")) };
 }
 
-static int64_t fixed_ns(void *ctx)
+static int64_t get_fixed_time(void *ctx)
 {
     return *(const int64_t *)ctx;
 }
@@ -228,13 +229,13 @@ static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *st
 {
     *ret = false;
     for (size_t i = 0; i < m->n; i++)
-        m->made[i] = make(ev, &m->names[i]);
+        m->substitutes[i] = make_substitute(ev, &m->names[i]);
     kap_arena_reset(m->scratch);
     int64_t now_ns = ev->time_ns;
-    const struct kap_clock clock = { fixed_ns, fixed_ns, &now_ns };
+    const struct kap_clock clock = { get_fixed_time, get_fixed_time, &now_ns };
     const struct kap_lambda_env env = {
-        .made = m->made,
-        .nmade = m->n,
+        .extra_fields = m->substitutes,
+        .nextra_fields = m->n,
         .tags = ev->tags,
         .time_ns = ev->time_ns,
         .clock = &clock,
@@ -263,8 +264,8 @@ void kap_match_write_values(const struct kap_match *m, const struct kap_event *e
     if (m->type_error)
         kap_buf_addf(out, "; %s", m->type_error);
     for (size_t i = 0; i < m->n; i++) {
-        const struct kap_sym *key = m->names[i].asked ? m->names[i].asked : m->names[i].key;
-        const struct kap_value *field = field_of(ev, key);
+        const struct kap_sym *key = m->names[i].tested ? m->names[i].tested : m->names[i].key;
+        const struct kap_value *field = find_field(ev, key);
         const struct kap_str *text = kap_tags_get(ev->tags, key);
         if (!text)
             text = !field ? find_label(ev, key) : field->type == KAP_STRING ? &field->s : NULL;

@@ -18,23 +18,23 @@ struct kap_reachability_rule {
 };
 
 struct kap_reachability { /* of an endpoint; zeros: never */
-    int64_t since_ns, at_ns;
+    int64_t since_ns, latest_ns;
 };
 
 /* Shorter than the time after which the others regard a member as unreachable. */
 #define KAP_REACHABILITY_GAP_NS (3500 * KAP_MS)
 
 /* The endpoint is reachable now. Returns how long to wait before the next check; 0: an event may be sent. */
-static inline int64_t kap_reachability_wait(struct kap_reachability *r, const struct kap_reachability_rule *c,
+static inline int64_t kap_reachability_wait(struct kap_reachability *r, const struct kap_reachability_rule *rule,
                                             int64_t now_ns)
 {
-    if (c->for_ns == 0)
+    if (rule->for_ns == 0)
         return 0;
-    if (r->at_ns < c->since_ns || now_ns - r->at_ns > KAP_REACHABILITY_GAP_NS || r->at_ns == 0)
+    if (r->latest_ns < rule->since_ns || now_ns - r->latest_ns > KAP_REACHABILITY_GAP_NS || r->latest_ns == 0)
         r->since_ns = now_ns;
-    r->at_ns = now_ns;
-    const int64_t left_ns = r->since_ns + c->for_ns - now_ns;
-    return left_ns > 0 ? KAP_MIN(left_ns, c->for_ns / 6) : 0;
+    r->latest_ns = now_ns;
+    const int64_t left_ns = r->since_ns + rule->for_ns - now_ns;
+    return left_ns > 0 ? KAP_MIN(left_ns, rule->for_ns / 6) : 0;
 }
 
 #endif

@@ -9,7 +9,7 @@
 
 enum { LINE_BYTES = 1000 };
 
-struct making {
+struct builder {
     const struct kap_event *ev;
     struct kap_arena *arena;
     struct kap_report report;
@@ -47,10 +47,10 @@ static unsigned find_default_parts(const struct kap_handler_env *env, const stru
         return 0;
     if (kap_event_has_labels(ev))
         return KAP_REPORT_MESSAGE | KAP_REPORT_DETAILS;
-    if (!env->find_rule_facts || ev->task.n == 0 || (!ev->whole_details && ev->details.n == 0))
+    if (!env->find_rule_facts || ev->task.n == 0 || (!ev->has_default_details && ev->details.n == 0))
         return 0;
     return (has_default_message(ev) || is_closed(ev) ? KAP_REPORT_MESSAGE : 0) |
-           (ev->whole_details ? KAP_REPORT_DETAILS : 0);
+           (ev->has_default_details ? KAP_REPORT_DETAILS : 0);
 }
 
 /* --- rows and links --- */
@@ -66,11 +66,11 @@ static struct kap_str make_line(struct kap_str text, struct kap_arena *arena)
     return kap_arena_str(arena, kap_buf_str(&line));
 }
 
-static void add_row(struct making *m, struct kap_report_rows *rows, struct kap_str name, struct kap_str text)
+static void add_row(struct builder *m, struct kap_report_rows *rows, struct kap_str name, struct kap_str text)
 {
     if (text.n == 0)
         return;
-    rows->v = KAP_ARENA_ROOM(m->arena, rows->v, rows->n);
+    rows->v = KAP_ARENA_GROW(m->arena, rows->v, rows->n);
     rows->v[rows->n++] = (struct kap_report_row){ make_line(name, m->arena), make_line(text, m->arena) };
 }
 
@@ -86,7 +86,7 @@ static bool is_web_address(struct kap_str text)
 }
 
 /* Adds a tag or a field, as a link if it is one of the known ones. */
-static void add_named(struct making *m, struct kap_report_rows *rows, struct kap_str name, struct kap_str text)
+static void add_row_or_link(struct builder *m, struct kap_report_rows *rows, struct kap_str name, struct kap_str text)
 {
     struct kap_report *r = &m->report;
     const bool is_source = kap_str_is(name, "generatorURL");
@@ -101,7 +101,7 @@ static void add_named(struct making *m, struct kap_report_rows *rows, struct kap
     }
 }
 
-static void add_times(struct making *m)
+static void add_times(struct builder *m)
 {
     const struct kap_str layout = KAP_STR("Mon 2 Jan 15:04 MST");
     const struct kap_event *ev = m->ev;
@@ -114,7 +114,7 @@ static void add_times(struct making *m)
     add_row(m, &m->report.facts, kap_str(has_ended ? "Ended" : "Since"), kap_buf_str(&text));
     if (has_ended && ev->duration_ns > 0) {
         kap_buf_reset(&text);
-        kap_html_span(&text, ev->duration_ns);
+        kap_html_duration(&text, ev->duration_ns);
         add_row(m, &m->report.facts, KAP_STR("Lasted"), kap_buf_str(&text));
     }
 }
@@ -139,7 +139,7 @@ static struct kap_str make_labelled_headline(const struct kap_event *ev, struct 
     return kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(text), KAP_STR_ARG(*where)));
 }
 
-static void describe_labelled(struct making *m)
+static void describe_labelled(struct builder *m)
 {
     const struct kap_event *ev = m->ev;
     struct kap_report *r = &m->report;
@@ -156,11 +156,11 @@ static void describe_labelled(struct making *m)
         const struct kap_value *v = &ev->fields[i].v;
         if (v->type == KAP_STRING && !kap_str_is(name, "endsAt") && !kap_str_eq(v->s, ev->message) &&
             !kap_str_eq(v->s, ev->details))
-            add_named(m, &r->facts, name, v->s);
+            add_row_or_link(m, &r->facts, name, v->s);
     }
 }
 
-static void describe_scripted(struct making *m, const struct kap_rule_facts *rule)
+static void describe_scripted(struct builder *m, const struct kap_rule_facts *rule)
 {
     const struct kap_event *ev = m->ev;
     struct kap_report *r = &m->report;
@@ -180,7 +180,7 @@ static void describe_scripted(struct making *m, const struct kap_rule_facts *rul
     add_times(m);
     for (size_t i = 0; i < ev->nfields; i++)
         if (ev->fields[i].v.type == KAP_STRING && is_runbook(kap_sym_str(ev->fields[i].key)))
-            add_named(m, &r->facts, kap_sym_str(ev->fields[i].key), ev->fields[i].v.s);
+            add_row_or_link(m, &r->facts, kap_sym_str(ev->fields[i].key), ev->fields[i].v.s);
 }
 
 struct kap_report kap_report_make(const struct kap_handler_env *env, const struct kap_event *ev, unsigned parts,
@@ -193,7 +193,7 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
     if (parts && !kap_event_has_labels(ev))
         env->find_rule_facts(env->ctx, ev, arena, &rule);
     parts &= (rule.has_message ? 0 : KAP_REPORT_MESSAGE) | (rule.has_details ? 0 : KAP_REPORT_DETAILS);
-    struct making m = { ev, arena, { .replaces = parts, .level = ev->level } };
+    struct builder m = { ev, arena, { .replaces = parts, .level = ev->level } };
     struct kap_report *r = &m.report;
     if (!parts)
         return m.report;
@@ -203,7 +203,7 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
     else
         describe_scripted(&m, &rule);
     for (uint32_t i = 0; i < ev->tags->n; i++)
-        add_named(&m, &r->tags, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
+        add_row_or_link(&m, &r->tags, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
     r->state = ev->level != KAP_LEVEL_OK ? kap_level_name(ev->level) : is_closed(ev) ? "Closed" : "Resolved";
     r->title = kap_str(kap_arena_printf(arena, "%s: %s%s%s", r->state, make_line(r->headline, arena).p,
                                         r->value.n ? ", " : "", r->value.p));

@@ -5,22 +5,22 @@
 
 #include <stdatomic.h>
 
-#define LOOK_NS (5 * KAP_S)
-enum { LOOKS_MAX = 120 }; /* all checks together take longer than any pause between two attempts */
+#define CHECK_INTERVAL_NS (5 * KAP_S)
+enum { UNUSED_CHECKS_MAX = 120 }; /* all checks together take longer than any pause between two attempts */
 
 struct entry {
     struct kap_handler *handler;
-    unsigned looks; /* number of checks since it was last used */
+    unsigned unused_checks; /* number of checks since it was last used */
 };
 
-static void key_of(struct kap_buf *key, struct kap_str topic, struct kap_str id)
+static void make_key(struct kap_buf *key, struct kap_str topic, struct kap_str id)
 {
     kap_buf_add(key, topic);
     kap_buf_addc(key, '\0');
     kap_buf_add(key, id);
 }
 
-static void drop(struct entry *e)
+static void free_entry(struct entry *e)
 {
     if (!e)
         return;
@@ -28,12 +28,12 @@ static void drop(struct entry *e)
     kap_free(e);
 }
 
-void kap_retired_free(struct kap_retired *r)
+void kap_retired_done(struct kap_retired *r)
 {
     size_t i = 0;
     void *e;
     while (r->handlers && kap_map_next(r->handlers, &i, NULL, &e))
-        drop(e);
+        free_entry(e);
     kap_map_free(r->handlers);
     *r = (struct kap_retired){ 0 };
 }
@@ -45,9 +45,9 @@ void kap_retired_add(struct kap_retired *r, struct kap_str topic, struct kap_han
         r->handlers = kap_map_new();
     struct entry *e = KAP_NEW(struct entry);
     *e = (struct entry){ .handler = h };
-    atomic_store(&h->retired, true);
-    key_of(&key, topic, h->id);
-    drop(kap_map_put(r->handlers, kap_buf_str(&key), e));
+    atomic_store(&h->is_retired, true);
+    make_key(&key, topic, h->id);
+    free_entry(kap_map_put(r->handlers, kap_buf_str(&key), e));
 }
 
 struct kap_handler *kap_retired_get(struct kap_retired *r, struct kap_str topic, struct kap_str id)
@@ -55,37 +55,37 @@ struct kap_handler *kap_retired_get(struct kap_retired *r, struct kap_str topic,
     if (!r->handlers || kap_map_len(r->handlers) == 0)
         return NULL;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    key_of(&key, topic, id);
+    make_key(&key, topic, id);
     struct entry *e = kap_map_get(r->handlers, kap_buf_str(&key));
     if (!e)
         return NULL;
-    e->looks = 0;
+    e->unused_checks = 0;
     return kap_handler_ref(e->handler);
 }
 
 int64_t kap_retired_next(const struct kap_retired *r)
 {
-    return r->handlers && kap_map_len(r->handlers) ? r->look_ns : INT64_MAX;
+    return r->handlers && kap_map_len(r->handlers) ? r->next_check_ns : INT64_MAX;
 }
 
 void kap_retired_tick(struct kap_retired *r, int64_t now_ns, bool all_delivered,
-                      void (*gone)(void *ctx, struct kap_str topic, struct kap_str id), void *ctx)
+                      void (*on_removed)(void *ctx, struct kap_str topic, struct kap_str id), void *ctx)
 {
     if (now_ns < kap_retired_next(r))
         return;
-    r->look_ns = now_ns + LOOK_NS;
+    r->next_check_ns = now_ns + CHECK_INTERVAL_NS;
     size_t i = 0;
     void *value;
     struct kap_str key;
     while (kap_map_next(r->handlers, &i, &key, &value)) {
         struct entry *e = value;
-        if (++e->looks <= (all_delivered ? 1 : LOOKS_MAX))
+        if (++e->unused_checks <= (all_delivered ? 1 : UNUSED_CHECKS_MAX))
             continue;
         const size_t topic_n = strlen(key.p);
-        gone(ctx, kap_strn(key.p, topic_n), kap_strn(key.p + topic_n + 1, key.n - topic_n - 1));
+        on_removed(ctx, kap_strn(key.p, topic_n), kap_strn(key.p + topic_n + 1, key.n - topic_n - 1));
         kap_map_del(r->handlers, key);
-        drop(e);
+        free_entry(e);
     }
     if (kap_map_len(r->handlers) == 0)
-        r->look_ns = 0;
+        r->next_check_ns = 0;
 }

@@ -10,10 +10,10 @@
 
 struct kap_retired {
     struct kap_map *handlers; /* by topic and ID; NULL: there were none */
-    int64_t look_ns;          /* when to look for unused ones; 0: not set yet */
+    int64_t next_check_ns;    /* when to look for unused ones; 0: not set yet */
 };
 
-void kap_retired_free(struct kap_retired *r); /* what it holds, not the struct */
+void kap_retired_done(struct kap_retired *r); /* what it holds, not the struct */
 /* Takes the reference. */
 void kap_retired_add(struct kap_retired *r, struct kap_str topic, struct kap_handler *h);
 /* Returns a reference; NULL: there is none. */
@@ -21,6 +21,6 @@ struct kap_handler *kap_retired_get(struct kap_retired *r, struct kap_str topic,
 int64_t kap_retired_next(const struct kap_retired *r); /* when to call the tick; INT64_MAX: never */
 /* Frees those that are no longer needed; `gone` is called for each. */
 void kap_retired_tick(struct kap_retired *r, int64_t now_ns, bool all_delivered,
-                      void (*gone)(void *ctx, struct kap_str topic, struct kap_str id), void *ctx);
+                      void (*on_removed)(void *ctx, struct kap_str topic, struct kap_str id), void *ctx);
 
 #endif

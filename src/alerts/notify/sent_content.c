@@ -20,18 +20,18 @@ enum {
 /* For text that no descriptor describes, such as messages and comments. */
 static bool is_secret_name(struct kap_str name)
 {
-    static const char *const ends[] = { "token",      "password",    "passwd",       "passphrase", "secret",
-                                        "apikey",     "accesskey",   "privatekey",   "routingkey", "servicekey",
-                                        "userkey",    "appkey",      "authkey",      "signingkey", "integrationkey",
-                                        "credential", "credentials", "authorization" };
+    static const char *const suffixes[] = { "token",      "password",    "passwd",       "passphrase", "secret",
+                                            "apikey",     "accesskey",   "privatekey",   "routingkey", "servicekey",
+                                            "userkey",    "appkey",      "authkey",      "signingkey", "integrationkey",
+                                            "credential", "credentials", "authorization" };
     char plain[32];
     size_t n = 0;
     for (size_t i = name.n > sizeof plain ? name.n - sizeof plain : 0; i < name.n; i++)
         if (name.p[i] != '-' && name.p[i] != '_')
             plain[n++] = (char)tolower((unsigned char)name.p[i]);
-    for (size_t i = 0; i < KAP_COUNT(ends); i++) {
-        const size_t k = strlen(ends[i]);
-        if (n >= k && memcmp(plain + n - k, ends[i], k) == 0)
+    for (size_t i = 0; i < KAP_COUNT(suffixes); i++) {
+        const size_t k = strlen(suffixes[i]);
+        if (n >= k && memcmp(plain + n - k, suffixes[i], k) == 0)
             return true;
     }
     return false;
@@ -51,12 +51,12 @@ static void add_secrets(struct kap_strings *all, size_t cap, const struct kap_pr
 struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const void *options,
                                     const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    enum { MOST = 64 };
-    struct kap_str found[MOST];
+    enum { SECRETS_MAX = 64 };
+    struct kap_str found[SECRETS_MAX];
     struct kap_strings all = { found, 0 };
-    add_secrets(&all, MOST, type->props, options);
+    add_secrets(&all, SECRETS_MAX, type->props, options);
     for (size_t i = 0; env->config && i < env->nconfigs; i++)
-        add_secrets(&all, MOST, type->config_props, (const char *)env->config + i * type->config_size);
+        add_secrets(&all, SECRETS_MAX, type->config_props, (const char *)env->config + i * type->config_size);
     struct kap_strings ret = { all.n ? KAP_ARENA_ARRAY(arena, struct kap_str, all.n) : NULL, all.n };
     for (size_t i = 0; i < all.n; i++)
         ret.v[i] = kap_arena_str(arena, all.v[i]); /* a configuration may be freed before the request ends */
@@ -70,17 +70,17 @@ static bool is_part_of_word(char c)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-static void hide(struct kap_buf *text, struct kap_str secret)
+static void hide_secret(struct kap_buf *text, struct kap_str secret)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     size_t from = 0;
     const char *at;
     while (secret.n && text->n > from && (at = memmem(text->p + from, text->n - from, secret.p, secret.n))) {
         const size_t begin = (size_t)(at - text->p), end = begin + secret.n;
-        const bool is_apart = (begin == 0 || !is_part_of_word(at[-1])) &&
-                              (end == text->n || !is_part_of_word(text->p[end]));
+        const bool is_whole_word = (begin == 0 || !is_part_of_word(at[-1])) &&
+                                   (end == text->n || !is_part_of_word(text->p[end]));
         kap_buf_addn(&out, text->p + from, begin - from);
-        if (secret.n >= SHORT_SECRET || is_apart)
+        if (secret.n >= SHORT_SECRET || is_whole_word)
             kap_buf_adds(&out, HIDDEN);
         else
             kap_buf_add(&out, secret);
@@ -98,18 +98,18 @@ static void hide(struct kap_buf *text, struct kap_str secret)
 static void hide_all_forms(struct kap_buf *text, struct kap_str secret)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 }, url = { 0 };
-    hide(text, secret);
+    hide_secret(text, secret);
     kap_json_escape(&json, secret, true);
     if (json.n != secret.n + 2) /* with the quotes */
-        hide(text, kap_strn(json.p + 1, json.n - 2));
+        hide_secret(text, kap_strn(json.p + 1, json.n - 2));
     kap_url_escape(&url, secret);
     if (url.n != secret.n)
-        hide(text, kap_buf_str(&url));
+        hide_secret(text, kap_buf_str(&url));
 }
 
 /* The end of the value that begins at `i`: a quoted string, or text up to the next separator. Within a string the
  * quotes are escaped. */
-static size_t end_of_value(struct kap_str s, size_t i)
+static size_t find_value_end(struct kap_str s, size_t i)
 {
     const char quote = s.p[i];
     if (quote == '"' && s.p[i - 1] == '\\') {
@@ -127,11 +127,11 @@ static size_t end_of_value(struct kap_str s, size_t i)
 }
 
 /* "token": "..", token=.., Token: .. */
-void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *marks)
+void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *separators)
 {
     size_t from = 0;
     for (size_t i = 0; i < s.n; i++) {
-        if (!s.p[i] || !strchr(marks, s.p[i]))
+        if (!s.p[i] || !strchr(separators, s.p[i]))
             continue;
         size_t end = i, begin;
         while (end > from && strchr(" \"'\\", s.p[end - 1]))
@@ -146,7 +146,7 @@ void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *mark
         if (value == s.n || s.p[value] == '{' || s.p[value] == '[')
             continue;
         const bool quoted = s.p[value] == '"' || s.p[value] == '\'';
-        const size_t after = end_of_value(s, value);
+        const size_t after = find_value_end(s, value);
         if (after > value + quoted) {
             kap_buf_addn(out, s.p + from, value + quoted - from);
             kap_buf_adds(out, HIDDEN);

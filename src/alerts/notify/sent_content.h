@@ -23,7 +23,7 @@ struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const v
                                     const struct kap_handler_env *env, struct kap_arena *arena);
 void kap_sent_text(struct kap_buf *out, struct kap_str text, struct kap_strings secrets);
 /* Appends the text without values that follow a name such as "token" or "password" and one of the marks: ":=". */
-void kap_sent_hide_named(struct kap_buf *out, struct kap_str text, const char *marks);
+void kap_sent_hide_named(struct kap_buf *out, struct kap_str text, const char *separators);
 /* Appends the URL without user, query and possible keys in its path. Of a URL that is a secret itself only the host is
  * left. */
 void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets);

@@ -1,6 +1,6 @@
 #include "alerts/notify/service.h"
 
-static const struct kap_prop *find(const struct kap_handler_type *type, const char *key)
+static const struct kap_prop *find_config_prop(const struct kap_handler_type *type, const char *key)
 {
     for (const struct kap_prop *p = type->config_props; p && p->kind != KAP_PROP_END; p++)
         if (p->option && strcmp(p->option, key) == 0)
@@ -10,29 +10,31 @@ static const struct kap_prop *find(const struct kap_handler_type *type, const ch
 
 bool kap_service_flag(const struct kap_handler_type *type, const void *config, const char *key)
 {
-    const struct kap_prop *p = find(type, key);
+    const struct kap_prop *p = find_config_prop(type, key);
     return p && p->kind == KAP_PROP_BOOL && *(const bool *)((const char *)config + p->offset);
 }
 
-static bool is_meant(const struct kap_handler_type *type, const void *config, struct kap_str name, size_t n)
+static bool is_selected(const struct kap_handler_type *type, const void *config, struct kap_str name, size_t n)
 {
     if (name.n == 0 && (n == 1 || kap_service_flag(type, config, "default")))
         return true;
-    const struct kap_str *own = (const void *)((const char *)config + find(type, type->config_name)->offset);
+    const struct kap_str *own = (const void *)((const char *)config +
+                                               find_config_prop(type, type->config_name)->offset);
     return kap_str_eq(*own, name.n ? name : KAP_STR("default"));
 }
 
 enum kap_status kap_service_choose(const struct kap_handler_type *type, const void *options,
                                    struct kap_handler_env *env, struct kap_error *err)
 {
-    if (!find(type, "enabled"))
+    if (!find_config_prop(type, "enabled"))
         return KAP_OK;
-    const struct kap_str name = type->config_name ? *(const struct kap_str *)((const char *)options + type->named_by)
-                                                  : KAP_STR("");
+    const struct kap_str name = type->config_name
+                                    ? *(const struct kap_str *)((const char *)options + type->config_name_offset)
+                                    : KAP_STR("");
     const void *chosen = NULL;
     for (size_t i = 0; i < env->nconfigs && !chosen; i++) {
         const void *config = (const char *)env->config + i * type->config_size;
-        if (is_meant(type, config, name, env->nconfigs))
+        if (is_selected(type, config, name, env->nconfigs))
             chosen = config;
     }
     if (!chosen && name.n == 0 && env->nconfigs)
@@ -50,7 +52,7 @@ enum kap_status kap_service_choose(const struct kap_handler_type *type, const vo
 struct kap_str kap_service_get_name(const struct kap_handler_type *type, const void *options)
 {
     if (type->config_name)
-        return *(const struct kap_str *)((const char *)options + type->named_by);
+        return *(const struct kap_str *)((const char *)options + type->config_name_offset);
     for (const struct kap_prop *p = type->props; type->config_many && p && p->kind != KAP_PROP_END; p++)
         if (p->kind == KAP_PROP_STRING && p->option && strcmp(p->option, "endpoint") == 0)
             return *(const struct kap_str *)((const char *)options + p->offset);
@@ -60,13 +62,13 @@ struct kap_str kap_service_get_name(const struct kap_handler_type *type, const v
 struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, const void *options,
                                           struct kap_arena *arena)
 {
-    const struct kap_prop *name = find(type, type->config_name ? type->config_name : "endpoint");
+    const struct kap_prop *name = find_config_prop(type, type->config_name ? type->config_name : "endpoint");
     if (!type->config_many || !name)
         return (struct kap_handler_env){ 0 };
     char *config = kap_arena_alloc(arena, type->config_size);
     if (type->config_init)
         type->config_init(config);
-    const struct kap_prop *enabled = find(type, "enabled");
+    const struct kap_prop *enabled = find_config_prop(type, "enabled");
     if (enabled)
         *(bool *)(config + enabled->offset) = true;
     const struct kap_str named = kap_service_get_name(type, options);

@@ -21,18 +21,18 @@ void kap_handler_spec_done(struct kap_handler_spec *s)
 }
 
 /* Uses the messages of Go's decoder, as tools may parse them. */
-static enum kap_status wrong_type(const char *key, const json_t *v, const char *type, struct kap_error *err)
+static enum kap_status fail_wrong_type(const char *key, const json_t *v, const char *type, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "json: cannot unmarshal %s into Go struct field HandlerSpec.%s of type %s",
                     kap_json_type(v), key, type);
 }
 
-static enum kap_status text_member(const char *key, const json_t *v, char **ret, struct kap_error *err)
+static enum kap_status read_text_member(const char *key, const json_t *v, char **ret, struct kap_error *err)
 {
     if (json_is_null(v))
         return KAP_OK;
     if (!json_is_string(v))
-        return wrong_type(key, v, "string", err);
+        return fail_wrong_type(key, v, "string", err);
     kap_free(*ret);
     *ret = kap_strndup(json_string_value(v), json_string_length(v));
     return KAP_OK;
@@ -63,10 +63,10 @@ static enum kap_status read_member(struct kap_handler_spec *s, const char *key, 
     char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match, &s->title, &s->text };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (strcasecmp(key, known[i]) == 0)
-            return text_member(key, v, texts[i], err);
+            return read_text_member(key, v, texts[i], err);
     if (strcasecmp(key, "options") == 0) {
         if (!json_is_object(v) && !json_is_null(v))
-            return wrong_type(key, v, "map[string]interface {}", err);
+            return fail_wrong_type(key, v, "map[string]interface {}", err);
         json_decref(s->options);
         s->options = json_incref(v);
         return KAP_OK;
@@ -121,7 +121,7 @@ enum kap_status kap_handler_spec_read(const json_t *json, const char *topic, str
 }
 
 /* Letters of any script, digits, '-', '.', '_'. */
-static bool id_valid(const char *s)
+static bool is_valid_id(const char *s)
 {
     struct kap_str rest = kap_str(s);
     if (rest.n == 0)
@@ -143,12 +143,12 @@ static bool id_valid(const char *s)
 
 enum kap_status kap_handler_spec_check(const struct kap_handler_spec *s, struct kap_error *err)
 {
-    if (!id_valid(s->topic))
+    if (!is_valid_id(s->topic))
         return kap_fail(err, KAP_EINVAL,
                         "invalid handler spec: handler topic must contain only letters, numbers, "
                         "'-', '.' and '_'. \"%s\"",
                         s->topic);
-    if (!id_valid(s->id))
+    if (!is_valid_id(s->id))
         return kap_fail(err, KAP_EINVAL,
                         "invalid handler spec: handler ID must contain only letters, numbers, "
                         "'-', '.' and '_'. \"%s\"",
@@ -219,7 +219,7 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
 
 /* --- options --- */
 
-static const char *go_kind(const json_t *v)
+static const char *get_go_type(const json_t *v)
 {
     switch (json_typeof(v)) {
     case JSON_OBJECT: return "map[string]interface {}";
@@ -237,21 +237,21 @@ static const char *go_kind(const json_t *v)
 enum kap_status kap_option_type_error(struct kap_error *err, const char *key, const char *expected, const json_t *got)
 {
     return kap_fail(err, KAP_EINVAL, "'%s' expected type '%s', got unconvertible type '%s'", key, expected,
-                    go_kind(got));
+                    get_go_type(got));
 }
 
 /* "map", "slice", or the name of a scalar type. */
-static const char *short_kind(const json_t *v)
+static const char *get_go_kind(const json_t *v)
 {
-    return json_is_object(v) ? "map" : json_is_array(v) ? "slice" : go_kind(v);
+    return json_is_object(v) ? "map" : json_is_array(v) ? "slice" : get_go_type(v);
 }
 
 enum kap_status kap_option_no_list(struct kap_error *err, const char *key, const json_t *got)
 {
-    return kap_fail(err, KAP_EINVAL, "'%s': source data must be an array or slice, got %s", key, short_kind(got));
+    return kap_fail(err, KAP_EINVAL, "'%s': source data must be an array or slice, got %s", key, get_go_kind(got));
 }
 
-static struct kap_str text_of(const json_t *v, struct kap_arena *arena)
+static struct kap_str copy_json_string(const json_t *v, struct kap_arena *arena)
 {
     return v ? kap_arena_str(arena, kap_strn(json_string_value(v), json_string_length(v))) : KAP_STR("");
 }
@@ -261,15 +261,15 @@ enum kap_status kap_option_item(const char *key, const json_t *list, size_t i, c
 {
     const json_t *item = json_array_get(list, i);
     if (!json_is_object(item))
-        return kap_fail(err, KAP_EINVAL, "'%s[%zu]' expected a map, got '%s'", key, i, short_kind(item));
+        return kap_fail(err, KAP_EINVAL, "'%s[%zu]' expected a map, got '%s'", key, i, get_go_kind(item));
     size_t known = 0;
     for (size_t k = 0; names[k]; k++) {
         const json_t *v = json_object_get(item, names[k]);
         if (v && !json_is_string(v))
             return kap_fail(err, KAP_EINVAL, "'%s[%zu].%s' expected type 'string', got unconvertible type '%s'", key, i,
-                            names[k], go_kind(v));
+                            names[k], get_go_type(v));
         known += v != NULL;
-        ret[k] = text_of(v, arena);
+        ret[k] = copy_json_string(v, arena);
     }
     void *it = json_object_iter((json_t *)(uintptr_t)item);
     for (; it && known < json_object_size(item); it = json_object_iter_next((json_t *)(uintptr_t)item, it)) {
@@ -294,7 +294,7 @@ static enum kap_status set_strings(const struct kap_prop *prop, struct kap_strin
         const json_t *item = json_array_get(v, i);
         if (!json_is_string(item))
             return kap_option_type_error(err, kap_arena_printf(arena, "%s[%zu]", key, i), "string", item);
-        strings[i] = kap_prop_text(prop, text_of(item, arena), arena);
+        strings[i] = kap_prop_text(prop, copy_json_string(item, arena), arena);
     }
     to->v = strings;
     to->n = n;
@@ -306,14 +306,14 @@ static enum kap_status set_entries(const struct kap_prop *prop, void *at, struct
                                    struct kap_error *err)
 {
     if (!json_is_object(v))
-        return kap_fail(err, KAP_EINVAL, "'%s' expected a map, got '%s'", prop->option, short_kind(v));
+        return kap_fail(err, KAP_EINVAL, "'%s' expected a map, got '%s'", prop->option, get_go_kind(v));
     void *it = json_object_iter((json_t *)(uintptr_t)v);
     for (; it; it = json_object_iter_next((json_t *)(uintptr_t)v, it)) {
         const json_t *item = json_object_iter_value(it);
         const char *entry = kap_arena_printf(arena, "%s[%s]", prop->option, json_object_iter_key(it));
         struct kap_value value;
         if (json_is_string(item))
-            value = kap_value_s(kap_prop_text(prop, text_of(item, arena), arena));
+            value = kap_value_s(kap_prop_text(prop, copy_json_string(item, arena), arena));
         else if (json_is_boolean(item))
             value = kap_value_b(json_is_true(item));
         else if (json_is_integer(item))
@@ -351,7 +351,7 @@ static enum kap_status set_option(const struct kap_prop *prop, void *at, struct 
     case KAP_PROP_STRING:
         if (!json_is_string(v))
             return kap_option_type_error(err, prop->option, "string", v);
-        *(struct kap_str *)at = kap_prop_text(prop, text_of(v, arena), arena);
+        *(struct kap_str *)at = kap_prop_text(prop, copy_json_string(v, arena), arena);
         return KAP_OK;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG:
@@ -384,29 +384,29 @@ static enum kap_status read_option(const struct kap_handler_type *type, const ch
     return KAP_ENOTFOUND;
 }
 
-struct texts {
+struct string_list {
     char **v; /* owned */
     size_t n, cap;
 };
 
-static void add_text(struct texts *all, const char *text)
+static void add_text(struct string_list *all, const char *text)
 {
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n++] = kap_strdup(text);
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 /* Appends the strings in order, separated by `between`, and frees them. */
-static void join_texts(struct texts *all, const char *between, struct kap_buf *out)
+static void join_texts(struct string_list *all, const char *separator, struct kap_buf *out)
 {
     if (all->n > 1)
-        qsort(all->v, all->n, sizeof *all->v, by_text);
+        qsort(all->v, all->n, sizeof *all->v, compare_strings);
     for (size_t i = 0; i < all->n; i++) {
-        kap_buf_addf(out, "%s%s", i ? between : "", all->v[i]);
+        kap_buf_addf(out, "%s%s", i ? separator : "", all->v[i]);
         kap_free(all->v[i]);
     }
     kap_free(all->v);
@@ -418,7 +418,7 @@ enum kap_status kap_handler_options_read(const struct kap_handler_type *type, co
     if (!json || json_is_null(json))
         return KAP_OK;
     KAP_AUTO_BUF struct kap_buf text = { .max = 1024 }, keys = { .max = 512 };
-    struct texts messages = { 0 }, unknown = { 0 };
+    struct string_list messages = { 0 }, unknown = { 0 };
     void *it = json_object_iter((json_t *)(uintptr_t)json);
     for (; it; it = json_object_iter_next((json_t *)(uintptr_t)json, it)) {
         struct kap_error e;
@@ -444,7 +444,7 @@ enum kap_status kap_handler_options_read(const struct kap_handler_type *type, co
                     type->options_shown ? type->options_shown : shown, n, text.p);
 }
 
-const char *kap_handler_option_meant(const struct kap_handler_type *type, const json_t *options)
+const char *kap_handler_suggest_option(const struct kap_handler_type *type, const json_t *options)
 {
     const char *names[64];
     int n = 0;

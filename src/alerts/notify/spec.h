@@ -37,7 +37,7 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
 enum kap_status kap_handler_options_read(const struct kap_handler_type *type, const json_t *json, void *options,
                                          struct kap_arena *arena, struct kap_error *err);
 /* A known option that is similar to the first unknown one of `options`, or NULL. */
-const char *kap_handler_option_meant(const struct kap_handler_type *type, const json_t *options);
+const char *kap_handler_suggest_option(const struct kap_handler_type *type, const json_t *options);
 /* Helpers for kap_handler_type.option. */
 enum kap_status kap_option_type_error(struct kap_error *err, const char *key, const char *expected, const json_t *got);
 enum kap_status kap_option_no_list(struct kap_error *err, const char *key, const json_t *got);

@@ -17,19 +17,19 @@ struct kap_str kap_level_label(enum kap_level level)
 }
 
 /* Labels that alerts of tasks have in lists come first. */
-enum own { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, EVENT_ID, EVENT_TOPIC, OWN };
-static const char *const own_labels[OWN] = { "alertname",     "id",         "topic",        "severity",
-                                             KAP_LEVEL_LABEL, KAP_ID_LABEL, KAP_TOPIC_LABEL };
+enum builtin { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, EVENT_ID, EVENT_TOPIC, NBUILTINS };
+static const char *const builtin_names[NBUILTINS] = { "alertname",     "id",         "topic",        "severity",
+                                                      KAP_LEVEL_LABEL, KAP_ID_LABEL, KAP_TOPIC_LABEL };
 
-static enum own own_of(struct kap_str name)
+static enum builtin find_builtin(struct kap_str name)
 {
-    enum own i = ALERTNAME;
-    while (i < OWN && !kap_str_is(name, own_labels[i]))
+    enum builtin i = ALERTNAME;
+    while (i < NBUILTINS && !kap_str_is(name, builtin_names[i]))
         i++;
     return i;
 }
 
-static struct kap_str own_label(const struct kap_event *ev, enum own i)
+static struct kap_str get_builtin_value(const struct kap_event *ev, enum builtin i)
 {
     switch (i) {
     case ALERTNAME: return ev->task.n || kap_event_is_posted(ev) ? *kap_event_get_alertname(ev) : ev->topic;
@@ -43,55 +43,55 @@ static struct kap_str own_label(const struct kap_event *ev, enum own i)
     }
 }
 
-static const struct kap_str *tag_of(const struct kap_event *ev, struct kap_str name)
+static const struct kap_str *find_tag(const struct kap_event *ev, struct kap_str name)
 {
     return ev->tags ? kap_tags_get(ev->tags, kap_sym(name)) : NULL;
 }
 
 /* A posted alert has only the labels of its request. Stored silences also select it by its event ID or by the default topic.
  * Their matchers spell out the name of the alert or of that topic. */
-static bool has_own_label(const struct kap_event *ev, enum own own, const struct kap_matcher *m)
+static bool has_builtin_label(const struct kap_event *ev, enum builtin builtin, const struct kap_matcher *m)
 {
-    if (!kap_event_has_labels(ev) || (own != ID && !(own == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
+    if (!kap_event_has_labels(ev) || (builtin != ID && !(builtin == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
         return true;
-    const struct kap_str spelled = own == ID ? *kap_event_get_alertname(ev) : ev->topic;
+    const struct kap_str spelled = builtin == ID ? *kap_event_get_alertname(ev) : ev->topic;
     return spelled.n && m->value.n && memmem(m->value.p, m->value.n, spelled.p, spelled.n);
 }
 
-static struct kap_str label(const struct kap_event *ev, const struct kap_matcher *m)
+static struct kap_str get_label_value(const struct kap_event *ev, const struct kap_matcher *m)
 {
     const struct kap_str name = m->name;
-    const enum own own = own_of(name);
-    const struct kap_str *value = own == OWN || kap_event_has_labels(ev) ? tag_of(ev, name) : NULL;
-    if (!value && own != OWN && has_own_label(ev, own, m))
-        return own_label(ev, own);
+    const enum builtin builtin = find_builtin(name);
+    const struct kap_str *value = builtin == NBUILTINS || kap_event_has_labels(ev) ? find_tag(ev, name) : NULL;
+    if (!value && builtin != NBUILTINS && has_builtin_label(ev, builtin, m))
+        return get_builtin_value(ev, builtin);
     if (!value && name.n > 4 && memcmp(name.p, "tag.", 4) == 0)
-        value = tag_of(ev, kap_strn(name.p + 4, name.n - 4));
+        value = find_tag(ev, kap_strn(name.p + 4, name.n - 4));
     return value ? *value : KAP_STR("");
 }
 
 struct kap_str kap_event_get_label(const struct kap_event *ev, struct kap_str name)
 {
-    return label(ev, &(struct kap_matcher){ .name = name });
+    return get_label_value(ev, &(struct kap_matcher){ .name = name });
 }
 
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena)
 {
-    return own_of(tag) == OWN ? tag : kap_str(kap_arena_printf(arena, "tag.%.*s", KAP_STR_ARG(tag)));
+    return find_builtin(tag) == NBUILTINS ? tag : kap_str(kap_arena_printf(arena, "tag.%.*s", KAP_STR_ARG(tag)));
 }
 
 void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
                       void *ctx)
 {
     const bool has_labels = kap_event_has_labels(ev);
-    for (enum own i = ALERTNAME; i <= SEVERITY && !has_labels; i++)
-        fn(ctx, kap_str(own_labels[i]), own_label(ev, i));
+    for (enum builtin i = ALERTNAME; i <= SEVERITY && !has_labels; i++)
+        fn(ctx, kap_str(builtin_names[i]), get_builtin_value(ev, i));
     if (has_labels && ev->task.n)
-        fn(ctx, kap_str(own_labels[ALERTNAME]), *kap_event_get_alertname(ev));
+        fn(ctx, kap_str(builtin_names[ALERTNAME]), *kap_event_get_alertname(ev));
     if (kap_event_is_posted(ev) && !kap_str_is(ev->topic, KAP_POSTED_TOPIC))
-        fn(ctx, kap_str(own_labels[TOPIC]), ev->topic);
+        fn(ctx, kap_str(builtin_names[TOPIC]), ev->topic);
     for (uint32_t i = 0; ev->tags && i < ev->tags->n; i++)
-        if (has_labels || own_of(kap_sym_str(ev->tags->v[i].key)) == OWN)
+        if (has_labels || find_builtin(kap_sym_str(ev->tags->v[i].key)) == NBUILTINS)
             fn(ctx, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
 }
 
@@ -196,19 +196,19 @@ void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
 
 /* --- matching --- */
 
-bool kap_text_fits(struct kap_str p, struct kap_str s)
+bool kap_wildcard_matches(struct kap_str p, struct kap_str s)
 {
-    size_t pi = 0, si = 0, star = SIZE_MAX, mark = 0;
+    size_t pi = 0, si = 0, star = SIZE_MAX, star_text_pos = 0;
     while (si < s.n) {
         if (pi < p.n && p.p[pi] == '*') {
             star = ++pi;
-            mark = si;
+            star_text_pos = si;
         } else if (pi < p.n && (p.p[pi] == '?' || tolower((unsigned char)p.p[pi]) == tolower((unsigned char)s.p[si]))) {
             pi++;
             si++;
         } else if (star != SIZE_MAX) {
             pi = star;
-            si = ++mark;
+            si = ++star_text_pos;
         } else {
             return false;
         }
@@ -218,15 +218,15 @@ bool kap_text_fits(struct kap_str p, struct kap_str s)
     return pi == p.n;
 }
 
-bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value)
+bool kap_matcher_matches_value(const struct kap_matcher *m, struct kap_str value)
 {
-    bool fits = !m->regex && (m->is_loose ? kap_text_fits(m->value, value) : kap_str_eq(value, m->value));
-    if (m->regex && kap_regex_match(m->regex, value, &fits, NULL) != KAP_OK)
+    bool matches = !m->regex && (m->is_loose ? kap_wildcard_matches(m->value, value) : kap_str_eq(value, m->value));
+    if (m->regex && kap_regex_match(m->regex, value, &matches, NULL) != KAP_OK)
         return false;
-    return fits == m->is_equal;
+    return matches == m->is_equal;
 }
 
-bool kap_matcher_holds(const struct kap_matcher *m, const struct kap_event *ev)
+bool kap_matcher_matches(const struct kap_matcher *m, const struct kap_event *ev)
 {
-    return kap_matcher_fits(m, label(ev, m));
+    return kap_matcher_matches_value(m, get_label_value(ev, m));
 }

@@ -39,11 +39,12 @@ enum kap_status kap_matcher_compile(struct kap_matcher *m,
                                     struct kap_error *err); /* its value is a regular expression */
 void kap_matcher_done(struct kap_matcher *m);
 void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j);
-bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value); /* `value`: of its label; "" if missing */
-bool kap_matcher_holds(const struct kap_matcher *m, const struct kap_event *ev);
+bool kap_matcher_matches_value(const struct kap_matcher *m,
+                               struct kap_str value); /* `value`: of its label; "" if missing */
+bool kap_matcher_matches(const struct kap_matcher *m, const struct kap_event *ev);
 
 /* '*' matches any text, '?' any byte, and other characters themselves. Case is ignored. */
-bool kap_text_fits(struct kap_str pattern, struct kap_str text);
+bool kap_wildcard_matches(struct kap_str pattern, struct kap_str text);
 
 /* The label of a tag: "host", or "tag.topic" if a label above has that name. Borrowed, or in the arena. */
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena);

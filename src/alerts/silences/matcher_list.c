@@ -54,7 +54,7 @@ enum kap_status kap_matcher_list_add(struct kap_matcher_list *list, const struct
 {
     struct kap_matcher made;
     KAP_TRY(kap_matcher_make(m->name, m->value, is_regex, m->is_equal, arena, &made, err));
-    list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+    list->v = KAP_ARENA_GROW(arena, list->v, list->n);
     list->v[list->n++] = made;
     return KAP_OK;
 }
@@ -108,10 +108,10 @@ void kap_matcher_list_done(struct kap_matcher_list *list)
         kap_matcher_done(&list->v[i]);
 }
 
-bool kap_matcher_list_holds(const struct kap_matcher_list *list, const struct kap_event *ev)
+bool kap_matcher_list_matches(const struct kap_matcher_list *list, const struct kap_event *ev)
 {
     for (size_t i = 0; i < list->n; i++)
-        if (!kap_matcher_holds(&list->v[i], ev))
+        if (!kap_matcher_matches(&list->v[i], ev))
             return false;
     return true;
 }

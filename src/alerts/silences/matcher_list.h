@@ -16,7 +16,7 @@ enum kap_status kap_matcher_list_parse(struct kap_matcher_list *list, struct kap
 enum kap_status kap_matcher_list_add(struct kap_matcher_list *list, const struct kap_matcher *m, bool is_regex,
                                      struct kap_arena *arena, struct kap_error *err);
 void kap_matcher_list_done(struct kap_matcher_list *list);
-bool kap_matcher_list_holds(const struct kap_matcher_list *list, const struct kap_event *ev);
+bool kap_matcher_list_matches(const struct kap_matcher_list *list, const struct kap_event *ev);
 /* An array with the text of each matcher, which kap_matcher_list_parse() reads back. The caller's. */
 json_t *kap_matcher_list_to_json(const struct kap_matcher_list *list);
 

@@ -226,7 +226,7 @@ static enum kap_status read_member(struct reader *r, const char *key, const json
     case WINDOWS: return read_windows(v, s, err);
     case ZONE: return read_zone(v, s, err);
     case UNTIL: return read_constant(key, v, "ok", s, &s->until_ok, err);
-    case KIND: return read_constant(key, v, "on-it", s, &s->is_on_it, err);
+    case KIND: return read_constant(key, v, "on-it", s, &s->is_acknowledgement, err);
     case ALERTS: return read_alerts(v, s, err);
     case LINK: return KAP_OK; /* accepted, so that responses of the API can be sent back to it */
     default: break;
@@ -298,14 +298,14 @@ void kap_silence_done(struct kap_silence *s)
 
 /* --- writing --- */
 
-static void text_member(struct kap_json *j, const char *key, struct kap_str text)
+static void write_text_if_set(struct kap_json *j, const char *key, struct kap_str text)
 {
     if (text.n == 0)
         return;
     kap_json_member_str(j, key, text);
 }
 
-static void flag_member(struct kap_json *j, const char *key, bool is_set)
+static void write_flag_if_set(struct kap_json *j, const char *key, bool is_set)
 {
     if (!is_set)
         return;
@@ -315,14 +315,14 @@ static void flag_member(struct kap_json *j, const char *key, bool is_set)
 void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *j)
 {
     kap_json_object(j);
-    text_member(j, "topic", a->topic);
+    write_text_if_set(j, "topic", a->topic);
     kap_json_key(j, "event"); /* which may be empty */
     kap_json_str(j, a->event);
-    text_member(j, "level", kap_str(kap_level_name(a->level)));
+    write_text_if_set(j, "level", kap_str(kap_level_name(a->level)));
     if (a->seen_ns)
         kap_json_member_time(j, "seen", a->seen_ns);
-    flag_member(j, "incident", a->covers_incident);
-    flag_member(j, "notify", a->notifies);
+    write_flag_if_set(j, "incident", a->covers_incident);
+    write_flag_if_set(j, "notify", a->notifies);
     kap_json_object_end(j);
 }
 
@@ -336,7 +336,7 @@ static void write_lists(const struct kap_silence *s, struct kap_json *j)
             kap_window_json(&s->windows[i], j);
         kap_json_array_end(j);
     }
-    text_member(j, "zone", s->zone_name);
+    write_text_if_set(j, "zone", s->zone_name);
     if (s->nalerts == 0)
         return;
     kap_json_key(j, "alerts");
@@ -355,9 +355,9 @@ void kap_silence_json(const struct kap_silence *s, struct kap_json *j)
 
 void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
 {
-    text_member(j, "id", s->id);
-    text_member(j, "topic", s->topic);
-    text_member(j, "event", s->event);
+    write_text_if_set(j, "id", s->id);
+    write_text_if_set(j, "topic", s->topic);
+    write_text_if_set(j, "event", s->event);
     if (s->ntags) {
         kap_json_key(j, "tags");
         kap_json_object(j);
@@ -382,21 +382,21 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
             kap_matcher_json(&s->matchers[i], j);
         kap_json_array_end(j);
     }
-    text_member(j, "author", s->author);
-    text_member(j, "comment", s->comment);
+    write_text_if_set(j, "author", s->author);
+    write_text_if_set(j, "comment", s->comment);
     kap_json_member_time(j, "created", s->created_ns);
     if (s->starts_ns)
         kap_json_member_time(j, "starts", s->starts_ns);
     if (s->expires_ns != INT64_MAX)
         kap_json_member_time(j, "expires", s->expires_ns);
-    text_member(j, "until", s->until_ok ? KAP_STR("ok") : KAP_STR(""));
-    text_member(j, "kind", s->is_on_it ? KAP_STR("on-it") : KAP_STR(""));
+    write_text_if_set(j, "until", s->until_ok ? KAP_STR("ok") : KAP_STR(""));
+    write_text_if_set(j, "kind", s->is_acknowledgement ? KAP_STR("on-it") : KAP_STR(""));
     write_lists(s, j);
 }
 
 /* --- matching --- */
 
-static bool fits(struct kap_str pattern, struct kap_str text)
+static bool glob_matches(struct kap_str pattern, struct kap_str text)
 {
     return pattern.n == 0 || kap_glob(pattern, text) == 1;
 }
@@ -406,19 +406,19 @@ bool kap_silence_matches(const struct kap_silence *s, const struct kap_event *ev
     return (s->levels == 0 || s->levels >> ev->level & 1) && kap_silence_matches_any_level(s, ev);
 }
 
-bool kap_silence_holds_at(const struct kap_silence *s, int64_t now_ns)
+bool kap_silence_is_active_at(const struct kap_silence *s, int64_t now_ns)
 {
     if (s->starts_ns > now_ns || now_ns >= s->expires_ns)
         return false;
-    bool holds = s->nwindows == 0;
-    for (size_t i = 0; i < s->nwindows && !holds; i++)
-        holds = kap_window_holds(&s->windows[i], s->zone, now_ns);
-    return holds;
+    bool is_active = s->nwindows == 0;
+    for (size_t i = 0; i < s->nwindows && !is_active; i++)
+        is_active = kap_window_contains(&s->windows[i], s->zone, now_ns);
+    return is_active;
 }
 
 bool kap_silence_matches_any_level(const struct kap_silence *s, const struct kap_event *ev)
 {
-    if (!fits(s->topic, ev->topic) || !fits(s->event, ev->id))
+    if (!glob_matches(s->topic, ev->topic) || !glob_matches(s->event, ev->id))
         return false;
     for (size_t i = 0; i < s->ntags; i++) {
         const struct kap_str *value = ev->tags ? kap_tags_get(ev->tags, kap_sym(s->tags[i].key)) : NULL;
@@ -426,7 +426,7 @@ bool kap_silence_matches_any_level(const struct kap_silence *s, const struct kap
             return false;
     }
     for (size_t i = 0; i < s->nmatchers; i++)
-        if (!kap_matcher_holds(&s->matchers[i], ev))
+        if (!kap_matcher_matches(&s->matchers[i], ev))
             return false;
     return true;
 }

@@ -45,7 +45,7 @@ struct kap_silence {
     size_t nwindows;
     struct kap_str zone_name;
     struct kap_tz *zone;
-    bool until_ok, is_on_it;
+    bool until_ok, is_acknowledgement;
     struct kap_silence_alert *alerts;
     size_t nalerts;
 };
@@ -58,7 +58,7 @@ enum kap_status kap_silence_read(const json_t *json, int64_t now_ns, struct kap_
 enum kap_status kap_silence_make(const json_t *json, int64_t now_ns, struct kap_silence *ret, struct kap_error *err);
 /* Whether its only conditions are on tags and labels, and an event without these would match as well. As in
  * Alertmanager, != and !~ count as restrictions. */
-bool kap_silence_is_boundless(const struct kap_silence *s);
+bool kap_silence_is_too_broad(const struct kap_silence *s);
 void kap_silence_done(struct kap_silence *s);
 void kap_silence_json(const struct kap_silence *s, struct kap_json *j);
 void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *j);
@@ -68,7 +68,7 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j);
 bool kap_silence_matches(const struct kap_silence *s, const struct kap_event *ev);
 /* The same, without regard to the level. */
 bool kap_silence_matches_any_level(const struct kap_silence *s, const struct kap_event *ev);
-bool kap_silence_holds_at(const struct kap_silence *s, int64_t now_ns);
+bool kap_silence_is_active_at(const struct kap_silence *s, int64_t now_ns);
 
 /* For its alert with that index: see struct kap_alert_timestamps. */
 static inline int64_t kap_silence_seen_ns(const struct kap_silence *s, size_t i)

@@ -2,34 +2,34 @@
 #include "alerts/silences/silence.h"
 #include "base/mem.h"
 
-static bool fits_nothing(struct kap_str glob)
+static bool matches_empty(struct kap_str glob)
 {
     return kap_glob(glob, KAP_STR("")) == 1;
 }
 
-bool kap_silence_is_boundless(const struct kap_silence *s)
+bool kap_silence_is_too_broad(const struct kap_silence *s)
 {
-    bool bound = s->topic.n || s->event.n || s->levels || s->nalerts;
-    for (size_t i = 0; i < s->ntags && !bound; i++)
-        bound = !fits_nothing(s->tags[i].value);
-    for (size_t i = 0; i < s->nmatchers && !bound; i++)
-        bound = !s->matchers[i].is_equal || !kap_matcher_fits(&s->matchers[i], KAP_STR(""));
-    return !bound;
+    bool is_restricted = s->topic.n || s->event.n || s->levels || s->nalerts;
+    for (size_t i = 0; i < s->ntags && !is_restricted; i++)
+        is_restricted = !matches_empty(s->tags[i].value);
+    for (size_t i = 0; i < s->nmatchers && !is_restricted; i++)
+        is_restricted = !s->matchers[i].is_equal || !kap_matcher_matches_value(&s->matchers[i], KAP_STR(""));
+    return !is_restricted;
 }
 
 static bool has_matcher(const struct kap_silence *s, const struct kap_matcher *m)
 {
     for (size_t i = 0; i < s->nmatchers; i++) {
-        const struct kap_matcher *has = &s->matchers[i];
-        if (!has->regex && has->is_equal == m->is_equal && kap_str_eq(has->name, m->name) &&
-            kap_str_eq(has->value, m->value))
+        const struct kap_matcher *other = &s->matchers[i];
+        if (!other->regex && other->is_equal == m->is_equal && kap_str_eq(other->name, m->name) &&
+            kap_str_eq(other->value, m->value))
             return true;
     }
     return false;
 }
 
 /* host=* is meant to match only alerts with a host, so it gets a matcher that requires the tag. */
-static void want_tags(struct kap_silence *s)
+static void require_tags(struct kap_silence *s)
 {
     struct kap_matcher *all = KAP_ARENA_ARRAY(s->arena, struct kap_matcher, s->nmatchers + s->ntags + 1);
     if (s->nmatchers)
@@ -37,7 +37,7 @@ static void want_tags(struct kap_silence *s)
     s->matchers = all;
     for (size_t i = 0; i < s->ntags; i++) {
         const struct kap_matcher has_tag = { .name = kap_tag_label(s->tags[i].key, s->arena), .value = KAP_STR("") };
-        if (s->tags[i].value.n && fits_nothing(s->tags[i].value) && !has_matcher(s, &has_tag))
+        if (s->tags[i].value.n && matches_empty(s->tags[i].value) && !has_matcher(s, &has_tag))
             s->matchers[s->nmatchers++] = has_tag;
     }
 }
@@ -46,8 +46,8 @@ enum kap_status kap_silence_make(const json_t *json, int64_t now_ns, struct kap_
 {
     struct kap_silence s;
     KAP_TRY(kap_silence_read(json, now_ns, &s, err));
-    want_tags(&s);
-    if (!kap_silence_is_boundless(&s)) {
+    require_tags(&s);
+    if (!kap_silence_is_too_broad(&s)) {
         *ret = s;
         return KAP_OK;
     }

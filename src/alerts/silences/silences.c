@@ -7,7 +7,9 @@
 
 #include <stdatomic.h>
 
-enum { CHANGED_MAX = 4096 }; /* alerts that are noted for kap_silences_changes(); with more, all count as changed */
+enum {
+    CHANGED_MAX = 4096
+}; /* alerts that are noted for kap_silences_take_changes(); with more, all count as changed */
 
 struct entry {
     _Atomic uint32_t refs;
@@ -15,10 +17,10 @@ struct entry {
 };
 
 /* An alert of a silence. An alert has a list of all its silences. */
-struct place {
+struct alert_ref {
     struct entry *e;
     uint32_t i;
-    struct place *next;
+    struct alert_ref *next;
 };
 
 struct candidate {
@@ -41,21 +43,21 @@ struct set { /* in byte order of the IDs */
 };
 
 struct kap_silences {
-    _Atomic bool any; /* read for each event, without the lock */
+    _Atomic bool has_any; /* read for each event, without the lock */
     kap_mutex lock;
     struct set *set;        /* replaced as a whole */
-    struct kap_map *alerts; /* topic and event -> first struct place */
+    struct kap_map *alerts; /* topic and event -> first struct alert_ref */
     struct kap_buf scratch;
-    struct kap_map *changed; /* topic and event, for kap_silences_changes(); NULL: none */
+    struct kap_map *changed; /* topic and event, for kap_silences_take_changes(); NULL: none */
     bool all_changed;
-    int64_t looked_ns, edge_ns; /* its previous call; the next time that a silence begins or ends */
+    int64_t checked_ns, next_transition_ns; /* its previous call; the next time that a silence begins or ends */
 };
 
-int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *m)
+int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamps)
 {
-    int64_t latest_ns = m->began_ns;
-    for (size_t i = 0; i < KAP_COUNT(m->reached_ns); i++)
-        latest_ns = KAP_MAX(latest_ns, m->reached_ns[i]);
+    int64_t latest_ns = timestamps->began_ns;
+    for (size_t i = 0; i < KAP_COUNT(timestamps->reached_ns); i++)
+        latest_ns = KAP_MAX(latest_ns, timestamps->reached_ns[i]);
     return latest_ns;
 }
 
@@ -102,7 +104,7 @@ static struct set *set_ref(struct kap_silences *ss)
     return ss->set;
 }
 
-static struct set *snapshot(struct kap_silences *ss)
+static struct set *get_snapshot(struct kap_silences *ss)
 {
     kap_lock(&ss->lock);
     struct set *set = set_ref(ss);
@@ -112,7 +114,7 @@ static struct set *snapshot(struct kap_silences *ss)
 
 /* --- by alert --- */
 
-static struct kap_str alert_key(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
+static struct kap_str make_alert_key(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
 {
     kap_buf_reset(&ss->scratch);
     kap_buf_add(&ss->scratch, topic);
@@ -121,28 +123,28 @@ static struct kap_str alert_key(struct kap_silences *ss, struct kap_str topic, s
     return kap_buf_str(&ss->scratch);
 }
 
-static struct place *places_of(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
+static struct alert_ref *find_alert_refs(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
 {
-    return kap_map_len(ss->alerts) ? kap_map_get(ss->alerts, alert_key(ss, topic, event)) : NULL;
+    return kap_map_len(ss->alerts) ? kap_map_get(ss->alerts, make_alert_key(ss, topic, event)) : NULL;
 }
 
-static void add_places(struct kap_silences *ss, struct entry *e)
+static void add_alert_refs(struct kap_silences *ss, struct entry *e)
 {
     for (size_t i = 0; i < e->s.nalerts; i++) {
         const struct kap_silence_alert *a = &e->s.alerts[i];
-        struct place *p = KAP_NEW(struct place);
-        *p = (struct place){ e, (uint32_t)i, places_of(ss, a->topic, a->event) };
-        (void)kap_map_put(ss->alerts, alert_key(ss, a->topic, a->event), p);
+        struct alert_ref *p = KAP_NEW(struct alert_ref);
+        *p = (struct alert_ref){ e, (uint32_t)i, find_alert_refs(ss, a->topic, a->event) };
+        (void)kap_map_put(ss->alerts, make_alert_key(ss, a->topic, a->event), p);
     }
 }
 
-static void remove_places(struct kap_silences *ss, const struct entry *e)
+static void remove_alert_refs(struct kap_silences *ss, const struct entry *e)
 {
     for (size_t i = 0; i < e->s.nalerts; i++) {
         const struct kap_silence_alert *a = &e->s.alerts[i];
-        struct place *first = places_of(ss, a->topic, a->event), **at = &first;
+        struct alert_ref *first = find_alert_refs(ss, a->topic, a->event), **at = &first;
         while (*at) {
-            struct place *p = *at;
+            struct alert_ref *p = *at;
             if (p->e == e) {
                 *at = p->next;
                 kap_free(p);
@@ -151,32 +153,34 @@ static void remove_places(struct kap_silences *ss, const struct entry *e)
             }
         }
         if (first)
-            (void)kap_map_put(ss->alerts, alert_key(ss, a->topic, a->event), first);
+            (void)kap_map_put(ss->alerts, make_alert_key(ss, a->topic, a->event), first);
         else
-            (void)kap_map_del(ss->alerts, alert_key(ss, a->topic, a->event));
+            (void)kap_map_del(ss->alerts, make_alert_key(ss, a->topic, a->event));
     }
 }
 
-static bool is_of_active_alert(const struct place *p, const struct kap_alert_timestamps *marks)
+static bool is_of_active_alert(const struct alert_ref *p, const struct kap_alert_timestamps *timestamps)
 {
-    return !marks || !p->e->s.until_ok || kap_silence_seen_ns(&p->e->s, p->i) >= marks->began_ns;
+    return !timestamps || !p->e->s.until_ok || kap_silence_seen_ns(&p->e->s, p->i) >= timestamps->began_ns;
 }
 
 /* An acknowledgement ends for good when its alert gets worse. */
-static bool is_exceeded(const struct place *p, const struct kap_alert_timestamps *marks)
+static bool has_alert_worsened(const struct alert_ref *p, const struct kap_alert_timestamps *timestamps)
 {
-    for (int l = KAP_LEVEL_CRITICAL; marks && p->e->s.is_on_it && l > (int)p->e->s.alerts[p->i].level; l--)
-        if (marks->reached_ns[l] > kap_silence_seen_ns(&p->e->s, p->i))
+    for (int l = KAP_LEVEL_CRITICAL; timestamps && p->e->s.is_acknowledgement && l > (int)p->e->s.alerts[p->i].level;
+         l--)
+        if (timestamps->reached_ns[l] > kap_silence_seen_ns(&p->e->s, p->i))
             return true;
     return false;
 }
 
-static bool place_holds(const struct place *p, enum kap_level level, const struct kap_alert_timestamps *marks,
+static bool mutes_alert(const struct alert_ref *p, enum kap_level level, const struct kap_alert_timestamps *timestamps,
                         int64_t now_ns)
 {
     const struct kap_silence *s = &p->e->s;
     return level != KAP_LEVEL_OK && level <= s->alerts[p->i].level && (s->levels == 0 || s->levels >> level & 1) &&
-           is_of_active_alert(p, marks) && !is_exceeded(p, marks) && kap_silence_holds_at(s, now_ns);
+           is_of_active_alert(p, timestamps) && !has_alert_worsened(p, timestamps) &&
+           kap_silence_is_active_at(s, now_ns);
 }
 
 /* --- by pattern --- */
@@ -190,7 +194,7 @@ static bool is_literal(struct kap_str glob)
 }
 
 /* A value that each matching event has; "": there is none. The topic comes last, as it tells the fewest silences apart. */
-static struct kap_str required_value(const struct kap_silence *s)
+static struct kap_str find_required_value(const struct kap_silence *s)
 {
     if (is_literal(s->event))
         return s->event;
@@ -210,7 +214,7 @@ static struct index *index_new(const struct set *set)
     for (size_t i = set->n; i-- > 0;) {
         struct candidate *c = &x->v[i];
         c->s = &set->v[i]->s;
-        const struct kap_str value = required_value(c->s);
+        const struct kap_str value = find_required_value(c->s);
         if (c->s->nalerts)
             continue;
         c->next = value.n ? kap_map_put(x->by_value, value, c) : x->others;
@@ -229,27 +233,27 @@ struct search {
 static void search_list(const struct search *q, const struct candidate *c)
 {
     for (; c; c = c->next)
-        if (kap_silence_holds_at(c->s, q->now_ns) && kap_silence_matches(c->s, q->ev))
+        if (kap_silence_is_active_at(c->s, q->now_ns) && kap_silence_matches(c->s, q->ev))
             q->fn(q->ctx, c->s);
 }
 
-enum { OWN_VALUES = 4 };
+enum { BUILTIN_VALUES = 4 };
 
-static struct kap_str value_at(const struct kap_event *ev, size_t i)
+static struct kap_str get_event_value(const struct kap_event *ev, size_t i)
 {
-    const struct kap_str own[OWN_VALUES] = { ev->id, ev->topic, ev->task, kap_level_label(ev->level) };
-    return i < OWN_VALUES ? own[i] : ev->tags->v[i - OWN_VALUES].val;
+    const struct kap_str builtin[BUILTIN_VALUES] = { ev->id, ev->topic, ev->task, kap_level_label(ev->level) };
+    return i < BUILTIN_VALUES ? builtin[i] : ev->tags->v[i - BUILTIN_VALUES].val;
 }
 
 static void search_index(const struct search *q, const struct index *x)
 {
-    const size_t n = kap_map_len(x->by_value) ? OWN_VALUES + (q->ev->tags ? q->ev->tags->n : 0) : 0;
+    const size_t n = kap_map_len(x->by_value) ? BUILTIN_VALUES + (q->ev->tags ? q->ev->tags->n : 0) : 0;
     search_list(q, x->others);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_str value = value_at(q->ev, i);
+        const struct kap_str value = get_event_value(q->ev, i);
         const struct candidate *c = value.n ? kap_map_get(x->by_value, value) : NULL;
         for (size_t k = 0; c && k < i; k++) /* an event may have a value several times */
-            c = kap_str_eq(value, value_at(q->ev, k)) ? NULL : c;
+            c = kap_str_eq(value, get_event_value(q->ev, k)) ? NULL : c;
         search_list(q, c);
     }
 }
@@ -262,11 +266,11 @@ static void note_change(struct kap_silences *ss, const struct kap_silence *s)
         ss->changed = kap_map_new();
     ss->all_changed |= s->nalerts == 0 || kap_map_len(ss->changed) + s->nalerts > CHANGED_MAX;
     for (size_t i = 0; i < s->nalerts && !ss->all_changed; i++)
-        (void)kap_map_put(ss->changed, alert_key(ss, s->alerts[i].topic, s->alerts[i].event), ss);
+        (void)kap_map_put(ss->changed, make_alert_key(ss, s->alerts[i].topic, s->alerts[i].event), ss);
 }
 
 /* The position of the ID, or the one at which to insert it. */
-static size_t find(const struct set *set, struct kap_str id, bool *found)
+static size_t find_index(const struct set *set, struct kap_str id, bool *found)
 {
     size_t low = 0, high = set->n;
     *found = false;
@@ -286,7 +290,7 @@ static size_t find(const struct set *set, struct kap_str id, bool *found)
 }
 
 /* With the lock held: replaces the set by one with `e` at this position; NULL: without the entry there. */
-static void change(struct kap_silences *ss, size_t at, bool replaces, struct entry *e)
+static void replace_set(struct kap_silences *ss, size_t at, bool replaces, struct entry *e)
 {
     struct set *old = ss->set, *set = set_new(old->n - replaces + (e != NULL));
     for (size_t i = 0; i < at; i++)
@@ -300,8 +304,8 @@ static void change(struct kap_silences *ss, size_t at, bool replaces, struct ent
     if (e)
         note_change(ss, &e->s);
     ss->set = set;
-    ss->any = set->n > 0;
-    ss->edge_ns = INT64_MIN;
+    ss->has_any = set->n > 0;
+    ss->next_transition_ns = INT64_MIN;
     set_unref(old);
 }
 
@@ -313,12 +317,12 @@ void kap_silences_put(struct kap_silences *ss, struct kap_silence *s)
     e->s = *s;
     *s = (struct kap_silence){ 0 };
     kap_lock(&ss->lock);
-    const size_t at = find(ss->set, e->s.id, &found);
+    const size_t at = find_index(ss->set, e->s.id, &found);
     const struct entry *old = found ? ss->set->v[at] : NULL;
-    add_places(ss, e);
+    add_alert_refs(ss, e);
     if (old)
-        remove_places(ss, old);
-    change(ss, at, found, e);
+        remove_alert_refs(ss, old);
+    replace_set(ss, at, found, e);
     kap_unlock(&ss->lock);
     entry_unref(e);
 }
@@ -327,42 +331,42 @@ void kap_silences_drop(struct kap_silences *ss, struct kap_str id)
 {
     bool found;
     kap_lock(&ss->lock);
-    const size_t at = find(ss->set, id, &found);
+    const size_t at = find_index(ss->set, id, &found);
     if (found) {
-        remove_places(ss, ss->set->v[at]);
-        change(ss, at, true, NULL);
+        remove_alert_refs(ss, ss->set->v[at]);
+        replace_set(ss, at, true, NULL);
     }
     kap_unlock(&ss->lock);
 }
 
 /* The next time after `now_ns` at which a silence may begin or end. Windows begin and end at full minutes. */
-static int64_t next_edge(const struct kap_silence *s, int64_t now_ns)
+static int64_t find_next_transition(const struct kap_silence *s, int64_t now_ns)
 {
-    int64_t edge_ns = s->nwindows ? now_ns - now_ns % KAP_MINUTE + KAP_MINUTE : INT64_MAX;
+    int64_t next_ns = s->nwindows ? now_ns - now_ns % KAP_MINUTE + KAP_MINUTE : INT64_MAX;
     if (s->starts_ns > now_ns)
-        edge_ns = KAP_MIN(edge_ns, s->starts_ns);
-    return s->expires_ns > now_ns ? KAP_MIN(edge_ns, s->expires_ns) : edge_ns;
+        next_ns = KAP_MIN(next_ns, s->starts_ns);
+    return s->expires_ns > now_ns ? KAP_MIN(next_ns, s->expires_ns) : next_ns;
 }
 
-static void note_edges(struct kap_silences *ss, int64_t now_ns)
+static void note_transitions(struct kap_silences *ss, int64_t now_ns)
 {
-    ss->edge_ns = INT64_MAX;
+    ss->next_transition_ns = INT64_MAX;
     for (size_t i = 0; i < ss->set->n; i++) {
         const struct kap_silence *s = &ss->set->v[i]->s;
-        if (kap_silence_holds_at(s, ss->looked_ns) != kap_silence_holds_at(s, now_ns))
+        if (kap_silence_is_active_at(s, ss->checked_ns) != kap_silence_is_active_at(s, now_ns))
             note_change(ss, s);
-        ss->edge_ns = KAP_MIN(ss->edge_ns, next_edge(s, now_ns));
+        ss->next_transition_ns = KAP_MIN(ss->next_transition_ns, find_next_transition(s, now_ns));
     }
 }
 
-bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
-                          void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx)
+bool kap_silences_take_changes(struct kap_silences *ss, int64_t now_ns,
+                               void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx)
 {
     struct kap_str key;
     kap_lock(&ss->lock);
-    if (now_ns >= ss->edge_ns || now_ns < ss->looked_ns)
-        note_edges(ss, now_ns);
-    ss->looked_ns = now_ns;
+    if (now_ns >= ss->next_transition_ns || now_ns < ss->checked_ns)
+        note_transitions(ss, now_ns);
+    ss->checked_ns = now_ns;
     struct kap_map *changed = KAP_STEAL(ss->changed);
     const bool all_changed = ss->all_changed;
     ss->all_changed = false;
@@ -377,18 +381,19 @@ bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
 
 /* --- queries --- */
 
-enum { HOLDING = 16 }; /* maximum number of silences of a single alert that are reported */
+enum { FOUND_MAX = 16 }; /* maximum number of silences of a single alert that are reported */
 
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_timestamps *marks,
-                          int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
+                                const struct kap_alert_timestamps *timestamps, int64_t now_ns,
+                                void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
 {
-    const struct entry *found[HOLDING];
+    const struct entry *found[FOUND_MAX];
     size_t n = 0;
-    if (!ss->any)
+    if (!ss->has_any)
         return;
     kap_lock(&ss->lock);
-    for (const struct place *p = places_of(ss, ev->topic, ev->id); p && n < HOLDING; p = p->next)
-        if (place_holds(p, ev->level, marks, now_ns))
+    for (const struct alert_ref *p = find_alert_refs(ss, ev->topic, ev->id); p && n < FOUND_MAX; p = p->next)
+        if (mutes_alert(p, ev->level, timestamps, now_ns))
             found[n++] = p->e;
     struct set *set = set_ref(ss); /* it keeps the entries */
     if (!set->index)
@@ -400,35 +405,35 @@ void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, c
     set_unref(set);
 }
 
-bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                        const struct kap_alert_timestamps *marks, int64_t now_ns,
-                        void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
-                        void *ctx)
+bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                           const struct kap_alert_timestamps *timestamps, int64_t now_ns,
+                           void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                           void *ctx)
 {
     struct entry *latest = NULL;
-    size_t which = 0;
+    size_t alert_index = 0;
     kap_lock(&ss->lock);
-    for (const struct place *p = places_of(ss, topic, event); p; p = p->next) {
-        if (!p->e->s.is_on_it || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
-            !is_of_active_alert(p, marks) ||
-            (now_ns && (is_exceeded(p, marks) || !kap_silence_holds_at(&p->e->s, now_ns))))
+    for (const struct alert_ref *p = find_alert_refs(ss, topic, event); p; p = p->next) {
+        if (!p->e->s.is_acknowledgement || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
+            !is_of_active_alert(p, timestamps) ||
+            (now_ns && (has_alert_worsened(p, timestamps) || !kap_silence_is_active_at(&p->e->s, now_ns))))
             continue;
         latest = p->e;
-        which = p->i;
+        alert_index = p->i;
     }
     if (latest)
         atomic_fetch_add_explicit(&latest->refs, 1, memory_order_relaxed);
     kap_unlock(&ss->lock);
     if (!latest)
         return false;
-    fn(ctx, &latest->s, &latest->s.alerts[which]);
+    fn(ctx, &latest->s, &latest->s.alerts[alert_index]);
     entry_unref(latest);
     return true;
 }
 
 void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
 {
-    struct set *set = snapshot(ss);
+    struct set *set = get_snapshot(ss);
     for (size_t i = 0; i < set->n; i++)
         fn(ctx, &set->v[i]->s);
     set_unref(set);
@@ -436,7 +441,7 @@ void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const stru
 
 bool kap_silences_any(const struct kap_silences *ss)
 {
-    return ss->any;
+    return ss->has_any;
 }
 
 size_t kap_silences_len(struct kap_silences *ss)
@@ -455,7 +460,7 @@ struct kap_silences *kap_silences_new(void)
     kap_mutex_init(&ss->lock, "silences");
     ss->set = set_new(0);
     ss->alerts = kap_map_new();
-    ss->edge_ns = INT64_MIN;
+    ss->next_transition_ns = INT64_MIN;
     return ss;
 }
 
@@ -464,7 +469,7 @@ void kap_silences_free(struct kap_silences *ss)
     if (!ss)
         return;
     for (size_t i = 0; i < ss->set->n; i++)
-        remove_places(ss, ss->set->v[i]);
+        remove_alert_refs(ss, ss->set->v[i]);
     set_unref(ss->set);
     kap_map_free(ss->alerts);
     kap_map_free(ss->changed);

@@ -16,7 +16,7 @@ struct kap_alert_timestamps {
     int64_t began_ns;                           /* the present occurrence */
     int64_t reached_ns[KAP_LEVEL_CRITICAL + 1]; /* the latest change to each level; 0: there was none */
 };
-int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *m);
+int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamps);
 
 struct kap_silences;
 
@@ -32,18 +32,19 @@ void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const stru
 
 /* Calls fn for each silence that is active at that time and matches the event. `marks`: of its alert; NULL: they are not
  * known, and each silence that names the alert counts. */
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_timestamps *marks,
-                          int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
+void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
+                                const struct kap_alert_timestamps *timestamps, int64_t now_ns,
+                                void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 /* Calls fn with the latest acknowledgement of the present occurrence. False: there is none. `now_ns` 0: includes one that has
  * expired, or whose alert has got worse. */
-bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                        const struct kap_alert_timestamps *marks, int64_t now_ns,
-                        void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
-                        void *ctx);
+bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                           const struct kap_alert_timestamps *timestamps, int64_t now_ns,
+                           void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                           void *ctx);
 
 /* What has changed since the previous call, for the one caller that acts on it. Calls fn for each alert that an added,
  * removed or expired silence names. True: other alerts may be affected too. */
-bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
-                          void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx);
+bool kap_silences_take_changes(struct kap_silences *ss, int64_t now_ns,
+                               void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx);
 
 #endif

@@ -29,7 +29,7 @@ static bool is_space(uint32_t rune)
            rune == 0x202f;
 }
 
-static struct kap_str after_spaces(struct kap_str s)
+static struct kap_str skip_spaces(struct kap_str s)
 {
     uint32_t rune;
     for (size_t n; (n = kap_utf8_decode(s.p, s.n, &rune)) > 0 && is_space(rune);)
@@ -37,9 +37,9 @@ static struct kap_str after_spaces(struct kap_str s)
     return s;
 }
 
-static bool is_over(struct kap_str s)
+static bool is_at_end(struct kap_str s)
 {
-    return after_spaces(s).n == 0;
+    return skip_spaces(s).n == 0;
 }
 
 static bool is_digit(char c)
@@ -57,7 +57,7 @@ static struct kap_str first_word(struct kap_str s)
 
 static bool take_word(struct kap_str *s, const char *word)
 {
-    struct kap_str rest = after_spaces(*s);
+    struct kap_str rest = skip_spaces(*s);
     if (!kap_str_is_nocase(first_word(rest), word))
         return false;
     advance(&rest, strlen(word));
@@ -67,7 +67,7 @@ static bool take_word(struct kap_str *s, const char *word)
 
 static bool take_sign(struct kap_str *s, const char *signs)
 {
-    struct kap_str rest = after_spaces(*s);
+    struct kap_str rest = skip_spaces(*s);
     if (rest.n == 0 || rest.p[0] == '\0' || !strchr(signs, rest.p[0]))
         return false;
     advance(&rest, 1);
@@ -78,7 +78,7 @@ static bool take_sign(struct kap_str *s, const char *signs)
 /* What stands between the ends of a range: a hyphen, a dash, a minus sign or a word. */
 static bool take_dash(struct kap_str *s)
 {
-    struct kap_str rest = after_spaces(*s);
+    struct kap_str rest = skip_spaces(*s);
     uint32_t rune;
     const size_t n = kap_utf8_decode(rest.p, rest.n, &rune);
     if (n == 0 || !(rune == '-' || (rune >= 0x2010 && rune <= 0x2015) || rune == 0x2212))
@@ -98,7 +98,7 @@ static bool take_comma(struct kap_str *s)
 /* "mon", "Tues.", "Friday", "sundays": at least three letters of the name, and no others. */
 static bool take_day(struct kap_str *s, int *ret)
 {
-    struct kap_str rest = after_spaces(*s);
+    struct kap_str rest = skip_spaces(*s);
     const struct kap_str word = first_word(rest);
     for (int d = 0; d < WEEK && word.n >= 3; d++) {
         if (strncasecmp(word.p, day_names[d], word.n) != 0 && !(d == 3 && kap_str_is_nocase(word, "weds")))
@@ -114,7 +114,7 @@ static bool take_day(struct kap_str *s, int *ret)
 /* "22:00", "6:30", "24:00" */
 static bool take_time(struct kap_str *s, int *ret_minute)
 {
-    struct kap_str rest = after_spaces(*s);
+    struct kap_str rest = skip_spaces(*s);
     size_t n = 0;
     int hour = 0;
     for (; n < 2 && n < rest.n && is_digit(rest.p[n]); n++)
@@ -159,17 +159,17 @@ static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, s
     w->to_minute = DAY_MINUTES;
     if (!take_time(s, &w->from_minute))
         return false;
-    if (form == KAP_TIMES_MOMENTS || (form == KAP_TIMES_OPEN_RANGES && is_first && is_over(*s)))
+    if (form == KAP_TIMES_MOMENTS || (form == KAP_TIMES_OPEN_RANGES && is_first && is_at_end(*s)))
         return true;
     return take_dash(s) && take_time(s, &w->to_minute);
 }
 
-static enum kap_status refuse(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
+static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
 {
     enum { QUOTED = 80 };
     const char *example = form == KAP_TIMES_MOMENTS ? "mon 09:00" : "mon-fri 08:00-18:00";
     text = kap_utf8_cut(text, QUOTED);
-    rest = kap_utf8_cut(after_spaces(rest), QUOTED);
+    rest = kap_utf8_cut(skip_spaces(rest), QUOTED);
     if (rest.n == 0)
         return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is incomplete", example, KAP_STR_ARG(text));
     return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is not understood at \"%.*s\"", example,
@@ -186,19 +186,19 @@ static enum kap_status read_text(const json_t *v, enum kap_times form, struct ka
     struct kap_window w = { .days = ALL_DAYS };
     for (bool is_first = true;; is_first = false) {
         if (!take_window(&s, form, is_first, &w))
-            return refuse(text, s, form, err);
-        if (*n == KAP_WINDOWS_MOST)
-            return kap_fail(err, KAP_ELIMIT, "must have at most %d times", KAP_WINDOWS_MOST);
+            return fail_syntax(text, s, form, err);
+        if (*n == KAP_WINDOWS_MAX)
+            return kap_fail(err, KAP_ELIMIT, "must have at most %d times", KAP_WINDOWS_MAX);
         ret[(*n)++] = w;
-        if (is_over(s))
+        if (is_at_end(s))
             return KAP_OK;
         /* Two times with only a space between them may be a range as well as a list. */
-        if (!take_comma(&s) && first_word(after_spaces(s)).n == 0)
-            return refuse(text, s, form, err);
+        if (!take_comma(&s) && first_word(skip_spaces(s)).n == 0)
+            return fail_syntax(text, s, form, err);
     }
 }
 
-enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MOST],
+enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MAX],
                                  size_t *ret_n, struct kap_error *err)
 {
     size_t n = 0;
@@ -217,18 +217,19 @@ static enum kap_status read_days(const json_t *v, unsigned *ret, struct kap_erro
     const struct kap_str text = v ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
     struct kap_str s = text;
     const unsigned days = take_days(&s);
-    if (!is_over(s))
+    if (!is_at_end(s))
         return kap_fail(err, KAP_EINVAL, "\"days\" are like \"mon-fri\" or \"sat,sun\", not \"%.*s\"",
                         KAP_STR_ARG(text));
     *ret = days ? days : ALL_DAYS;
     return KAP_OK;
 }
 
-static enum kap_status read_minute(const char *key, const json_t *v, int usual, int *ret, struct kap_error *err)
+static enum kap_status read_minute(const char *key, const json_t *v, int default_minute, int *ret,
+                                   struct kap_error *err)
 {
     struct kap_str s = json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-    *ret = usual;
-    if (!v || (take_time(&s, ret) && is_over(s)))
+    *ret = default_minute;
+    if (!v || (take_time(&s, ret) && is_at_end(s)))
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "\"%s\" must be a time of the day like \"22:00\"", key);
 }
@@ -296,7 +297,7 @@ void kap_window_text(const struct kap_window *w, struct kap_buf *ret)
     add_minute(w->to_minute, ret);
 }
 
-bool kap_window_holds(const struct kap_window *w, const struct kap_tz *tz, int64_t time_ns)
+bool kap_window_contains(const struct kap_window *w, const struct kap_tz *tz, int64_t time_ns)
 {
     const struct kap_civil c = kap_civil(time_ns + kap_tz_ahead_s(tz, time_ns) * KAP_S);
     const int minute = c.hour * 60 + c.minute;

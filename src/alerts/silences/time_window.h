@@ -11,7 +11,7 @@ struct kap_window {
     int from_minute, to_minute; /* of the day; 1440: its end */
 };
 
-enum { KAP_WINDOWS_MOST = 14 };
+enum { KAP_WINDOWS_MAX = 14 };
 
 enum kap_times {
     KAP_TIMES_RANGES,      /* "mon-fri 08:00-12:00, 13:00-18:00, sat 10:00-14:00" */
@@ -21,12 +21,12 @@ enum kap_times {
 
 /* Reads a text or a list of texts, each to its last character. A time without days has those of the time before it in
  * the same text, or all. */
-enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MOST],
+enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MAX],
                                  size_t *ret_n, struct kap_error *err);
 /* Reads the object of one window, with the same words for days and times. */
 enum kap_status kap_window_read(const json_t *json, struct kap_window *ret, struct kap_error *err);
 void kap_window_json(const struct kap_window *w, struct kap_json *j);
 void kap_window_text(const struct kap_window *w, struct kap_buf *ret); /* "mon-fri 22:00-06:00" */
-bool kap_window_holds(const struct kap_window *w, const struct kap_tz *tz, int64_t time_ns);
+bool kap_window_contains(const struct kap_window *w, const struct kap_tz *tz, int64_t time_ns);
 
 #endif

@@ -16,44 +16,44 @@ bool kap_handler_takes_acknowledgements(const struct kap_handler *h)
            !kap_handler_has_groups(h);
 }
 
-struct answer {
+struct ack_info {
     int64_t time_ns;
     bool covers_incident;
 };
 
 /* A hand-over does not answer the page that it causes. */
-static void note_answer(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    *(struct answer *)ctx = (struct answer){ a->notifies ? 0 : s->created_ns, a->covers_incident };
+    *(struct ack_info *)ctx = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident };
 }
 
 /* A person who begins a shift, or to whom the alert is handed over, is paged although it is acknowledged. That page has to ring. */
-static bool is_page_answered(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t answered_ns)
+static bool is_page_acknowledged(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t ack_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++)
         if (r->queued_ns < o->escalations[i].acknowledged_ns)
             return true;
-    return r->queued_ns < answered_ns;
+    return r->queued_ns < ack_ns;
 }
 
-struct sharing {
-    bool has_unanswered, is_acknowledged;
+struct shared_incident {
+    bool has_unacknowledged, is_acknowledged;
 };
 
 /* The service has one incident for an event ID, whichever rows and handlers report it. */
-static struct sharing find_sharing(const struct kap_reconcile *v, uint64_t address)
+static struct shared_incident check_shared_incident(const struct kap_reconcile *v, uint64_t address)
 {
-    const struct kap_str id = kap_state_id(v->o->state);
+    const struct kap_str id = kap_state_id(v->alert->state);
     const struct kap_active_alert *o;
-    struct sharing ret = { 0 };
-    struct answer answer;
+    struct shared_incident ret = { 0 };
+    struct ack_info ack;
     for (size_t at = 0; (o = kap_table_match(&v->ts->table.pinned, kap_str_hash(id), &at));)
         for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
             const struct kap_nflog_entry *r = &o->nflog[i];
             if (!r->is_open || r->destination.address != address || !kap_str_eq(kap_state_id(o->state), id))
                 continue;
             ret.is_acknowledged |= r->is_acknowledged;
-            ret.has_unanswered |= !kap_due_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer);
+            ret.has_unacknowledged |= !kap_due_find_acknowledgement(v->ts, o, v->now_ns, read_ack, &ack);
         }
     return ret;
 }
@@ -61,30 +61,31 @@ static struct sharing find_sharing(const struct kap_reconcile *v, uint64_t addre
 /* It waits for the problem to arrive, as it would replace a notification that fails. */
 static void send_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
-    const struct sharing others = find_sharing(v, r->destination.address);
-    if (kap_nflog_is_pending(r) || others.has_unanswered) {
+    const struct shared_incident others = check_shared_incident(v, r->destination.address);
+    if (kap_nflog_is_pending(r) || others.has_unacknowledged) {
         kap_reconcile_again(v, v->now_ns + POLL_NS);
         return;
     }
-    if (r->confirmed == KAP_LEVEL_OK)
+    if (r->confirmed_level == KAP_LEVEL_OK)
         return;
     r->is_acknowledged = true;
     if (others.is_acknowledged)
         return;
-    struct kap_event *shown = kap_reconcile_shown(v), *ev = kap_event_derive(shown, shown->topic);
-    ev->level = ev->previous = ev->before = r->confirmed;
+    struct kap_event *shown = kap_reconcile_get_representative(v), *ev = kap_event_derive(shown, shown->topic);
+    ev->level = ev->previous = ev->level_before = r->confirmed_level;
     ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
-    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_name_of(v->o));
+    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
     e->ev = ev;
     e->handler = kap_sym_str(r->handler);
 }
 
-static void reconcile_receipt(struct kap_reconcile *v, struct kap_nflog_entry *r, int64_t answered_ns)
+static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, int64_t ack_ns)
 {
     const struct kap_str id = kap_sym_str(r->handler);
     const bool is_contact = kap_is_contact(id);
-    struct kap_handler *h = is_contact ? kap_topics_contact(v->ts, id) : kap_topic_handler(v->o->topic, r->handler);
-    if (h && kap_handler_takes_acknowledgements(h) && (!is_contact || is_page_answered(v->o, r, answered_ns)) &&
+    struct kap_handler *h = is_contact ? kap_topics_find_contact(v->ts, id)
+                                       : kap_topic_find_handler(v->alert->topic, r->handler);
+    if (h && kap_handler_takes_acknowledgements(h) && (!is_contact || is_page_acknowledged(v->alert, r, ack_ns)) &&
         kap_due_has_destination(v, h, r))
         send_acknowledgement(v, r);
     if (is_contact)
@@ -92,27 +93,27 @@ static void reconcile_receipt(struct kap_reconcile *v, struct kap_nflog_entry *r
 }
 
 /* The row that holds the page of a storm may have ended, and so cannot be acknowledged. It is reviewed while the storm lasts. */
-static void answer_storm(const struct kap_reconcile *v)
+static void acknowledge_storm(const struct kap_reconcile *v)
 {
     struct kap_active_alert *holder;
-    for (size_t at = 0; (holder = kap_table_match(&v->ts->table.holders, v->storm.key, &at));)
-        holder->is_storm_answered |= holder->storm == v->storm.key && holder->level == KAP_LEVEL_OK;
+    for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));)
+        holder->is_storm_acknowledged |= holder->storm_key == v->storm.key && holder->level == KAP_LEVEL_OK;
 }
 
 void kap_acknowledgement_reconcile(struct kap_reconcile *v)
 {
-    struct kap_active_alert *o = v->o;
-    struct answer answer = { .time_ns = v->now_ns };
+    struct kap_active_alert *o = v->alert;
+    struct ack_info ack = { .time_ns = v->now_ns };
     const bool is_open = o->level != KAP_LEVEL_OK;
-    o->is_storm_answered &= !is_open;
-    const bool is_acknowledged = is_open ? kap_due_acknowledgement(v->ts, o, v->now_ns, note_answer, &answer)
-                                         : o->is_storm_answered;
-    if (answer.covers_incident && v->storm.key)
-        answer_storm(v);
+    o->is_storm_acknowledged &= !is_open;
+    const bool is_acknowledged = is_open ? kap_due_find_acknowledgement(v->ts, o, v->now_ns, read_ack, &ack)
+                                         : o->is_storm_acknowledged;
+    if (ack.covers_incident && v->storm.key)
+        acknowledge_storm(v);
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
         r->is_acknowledged &= is_acknowledged || !is_open;
         if (is_acknowledged && r->is_open && !r->is_acknowledged)
-            reconcile_receipt(v, r, answer.time_ns);
+            reconcile_entry(v, r, ack.time_ns);
     }
 }

@@ -9,83 +9,88 @@ struct kap_active_alert *kap_active_alert_new(void)
     return kap_small_calloc(sizeof(struct kap_active_alert));
 }
 
-void kap_active_alert_free(struct kap_active_alert *o)
+void kap_active_alert_free(struct kap_active_alert *alert)
 {
-    if (!o)
+    if (!alert)
         return;
-    while (o->nsources)
-        kap_alert_source_remove(o, &o->sources[o->nsources - 1]);
-    kap_small_free(o->sources);
-    kap_small_free(o->nflog);
-    kap_small_free(o->escalations);
-    kap_free(o->acknowledged);
-    kap_small_free(o);
+    while (alert->nsources)
+        kap_alert_source_remove(alert, &alert->sources[alert->nsources - 1]);
+    kap_small_free(alert->sources);
+    kap_small_free(alert->nflog);
+    kap_small_free(alert->escalations);
+    kap_free(alert->past_ack);
+    kap_small_free(alert);
 }
 
-bool kap_active_alert_owes(const struct kap_active_alert *o)
+bool kap_active_alert_has_due(const struct kap_active_alert *alert)
 {
-    for (const struct kap_nflog_entry *r = o->nflog; r && r < o->nflog + o->nflog_count; r++) {
-        const bool lacks_end = r->destination.options ? r->is_open : r->is_behind && r->level != KAP_LEVEL_OK;
-        if ((r->result != KAP_RESULT_REFUSED && (lacks_end || r->is_unsure)) || (r->is_late && kap_nflog_is_pending(r)))
+    for (const struct kap_nflog_entry *entry = alert->nflog; entry && entry < alert->nflog + alert->nflog_count;
+         entry++) {
+        const bool lacks_recovery = entry->destination.options ? entry->is_open
+                                                               : entry->is_out_of_date && entry->level != KAP_LEVEL_OK;
+        if ((entry->result != KAP_RESULT_REFUSED && (lacks_recovery || entry->is_uncertain)) ||
+            (entry->is_from_reconcile && kap_nflog_is_pending(entry)))
             return true;
     }
-    return o->is_assumed && o->assumed != KAP_LEVEL_OK;
+    return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
 }
 
 /* Nothing of an earlier occurrence counts, except what a destination still has to be sent. */
-static void begin(struct kap_active_alert *o, int64_t mark_ns)
+static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
 {
-    for (size_t i = o->nflog_count; i-- > 0;) {
-        struct kap_nflog_entry *r = &o->nflog[i];
-        const bool is_pending = kap_nflog_is_pending(r);
-        if (r->level != KAP_LEVEL_OK || r->is_open || r->is_unsure || (r->is_late && is_pending))
+    for (size_t i = alert->nflog_count; i-- > 0;) {
+        struct kap_nflog_entry *entry = &alert->nflog[i];
+        const bool is_pending = kap_nflog_is_pending(entry);
+        if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
+            (entry->is_from_reconcile && is_pending))
             continue;
-        const unsigned unended = is_pending && r->destination.options ? kap_nflog_get_levels(r) : 0;
-        if (unended && !kap_is_contact(kap_sym_str(r->handler)))
-            *r = (struct kap_nflog_entry){ r->handler, r->destination, .doubtful = unended & 0xf };
+        const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
+        if (open_levels && !kap_is_contact(kap_sym_str(entry->handler)))
+            *entry = (struct kap_nflog_entry){ entry->handler, entry->destination,
+                                               .possible_levels = open_levels & 0xf };
         else
-            kap_nflog_remove(o, r);
+            kap_nflog_remove(alert, entry);
     }
-    kap_free(KAP_STEAL(o->acknowledged));
-    o->marks = (struct kap_alert_timestamps){ .began_ns = mark_ns };
-    o->former_topic = NULL;
-    o->worst = KAP_LEVEL_OK;
-    o->ended_ns = 0;
+    kap_free(KAP_STEAL(alert->past_ack));
+    alert->timestamps = (struct kap_alert_timestamps){ .began_ns = began_ns };
+    alert->former_topic = NULL;
+    alert->worst = KAP_LEVEL_OK;
+    alert->ended_ns = 0;
 }
 
-void kap_active_alert_set_level(struct kap_active_alert *o, enum kap_level level, int64_t time_ns, int64_t wall_ns)
+void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level level, int64_t time_ns, int64_t wall_ns)
 {
-    const int64_t mark_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&o->marks) + 1);
-    if (o->level == KAP_LEVEL_OK)
-        begin(o, mark_ns);
-    o->previous = o->level;
-    o->level = level;
-    o->worst = level > o->worst ? level : o->worst;
-    o->level_ns = time_ns;
-    o->marks.reached_ns[level] = mark_ns;
-    for (size_t i = 0; i < o->nflog_count; i++)
-        o->nflog[i].shown = KAP_RESULT_NONE;
+    const int64_t changed_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&alert->timestamps) + 1);
+    if (alert->level == KAP_LEVEL_OK)
+        begin_episode(alert, changed_ns);
+    alert->previous = alert->level;
+    alert->level = level;
+    alert->worst = level > alert->worst ? level : alert->worst;
+    alert->level_ns = time_ns;
+    alert->timestamps.reached_ns[level] = changed_ns;
+    for (size_t i = 0; i < alert->nflog_count; i++)
+        alert->nflog[i].listed_result = KAP_RESULT_NONE;
     if (level != KAP_LEVEL_OK)
         return;
-    o->ended_ns = KAP_MAX(time_ns, o->open_ns);
-    kap_small_free(KAP_STEAL(o->escalations));
-    o->nescalations = 0;
-    if (o->nsources == 0) /* it stays in the list for an hour */
-        kap_small_free(KAP_STEAL(o->sources));
+    alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);
+    kap_small_free(KAP_STEAL(alert->escalations));
+    alert->nescalations = 0;
+    if (alert->nsources == 0) /* it stays in the list for an hour */
+        kap_small_free(KAP_STEAL(alert->sources));
 }
 
-void kap_active_alert_set_acknowledged(struct kap_active_alert *o, struct kap_str by, struct kap_str note,
-                                       int64_t since_ns)
+void kap_active_alert_set_past_ack(struct kap_active_alert *alert, struct kap_str by, struct kap_str note,
+                                   int64_t since_ns)
 {
     struct kap_past_acknowledgement *a = kap_alloc(sizeof *a + by.n + note.n + 1);
     *a = (struct kap_past_acknowledgement){ kap_strn(a->text, by.n), kap_strn(a->text + by.n, note.n), since_ns };
     (void)kap_put_bytes(kap_put_bytes(a->text, by.p, by.n), note.p, note.n);
-    kap_free(o->acknowledged);
-    o->acknowledged = a;
+    kap_free(alert->past_ack);
+    alert->past_ack = a;
 }
 
 /* Most rows have one element in each array. They outlast the events of a burst, so from malloc they would keep its pages in use. */
-static void *with_room(void *v, size_t n, size_t size)
+static void *grow_array(void *v, size_t n, size_t size)
 {
     if (v && (n == 0 || (n & (n - 1)) != 0))
         return v;
@@ -96,59 +101,59 @@ static void *with_room(void *v, size_t n, size_t size)
     return larger;
 }
 
-struct kap_alert_source *kap_alert_source_add(struct kap_active_alert *o)
+struct kap_alert_source *kap_alert_source_add(struct kap_active_alert *alert)
 {
-    o->sources = with_room(o->sources, o->nsources, sizeof *o->sources);
-    o->sources[o->nsources] = (struct kap_alert_source){ 0 };
-    return &o->sources[o->nsources++];
+    alert->sources = grow_array(alert->sources, alert->nsources, sizeof *alert->sources);
+    alert->sources[alert->nsources] = (struct kap_alert_source){ 0 };
+    return &alert->sources[alert->nsources++];
 }
 
-void kap_alert_source_remove(struct kap_active_alert *o, struct kap_alert_source *s)
+void kap_alert_source_remove(struct kap_active_alert *alert, struct kap_alert_source *source)
 {
-    kap_free(s->event);
-    kap_free(s->inhibits);
-    o->nsources--;
-    memmove(s, s + 1, (size_t)(o->sources + o->nsources - s) * sizeof *s);
+    kap_free(source->event);
+    kap_free(source->inhibit_hashes);
+    alert->nsources--;
+    memmove(source, source + 1, (size_t)(alert->sources + alert->nsources - source) * sizeof *source);
 }
 
-struct kap_nflog_entry *kap_nflog_add(struct kap_active_alert *o, const struct kap_sym *handler,
+struct kap_nflog_entry *kap_nflog_add(struct kap_active_alert *alert, const struct kap_sym *handler,
                                       struct kap_destination to)
 {
-    if (o->nflog_count == KAP_NFLOG_MAX)
-        kap_nflog_remove(o, o->nflog);
-    o->nflog = with_room(o->nflog, o->nflog_count, sizeof *o->nflog);
-    o->nflog[o->nflog_count] = (struct kap_nflog_entry){ .handler = handler, .destination = to };
-    return &o->nflog[o->nflog_count++];
+    if (alert->nflog_count == KAP_NFLOG_MAX)
+        kap_nflog_remove(alert, alert->nflog);
+    alert->nflog = grow_array(alert->nflog, alert->nflog_count, sizeof *alert->nflog);
+    alert->nflog[alert->nflog_count] = (struct kap_nflog_entry){ .handler = handler, .destination = to };
+    return &alert->nflog[alert->nflog_count++];
 }
 
-void kap_nflog_remove(struct kap_active_alert *o, struct kap_nflog_entry *r)
+void kap_nflog_remove(struct kap_active_alert *alert, struct kap_nflog_entry *entry)
 {
-    o->nflog_count--;
-    memmove(r, r + 1, (size_t)(o->nflog + o->nflog_count - r) * sizeof *r);
+    alert->nflog_count--;
+    memmove(entry, entry + 1, (size_t)(alert->nflog + alert->nflog_count - entry) * sizeof *entry);
 }
 
-struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *o, const struct kap_sym *handler,
+struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *alert, const struct kap_sym *handler,
                                        uint64_t address)
 {
-    for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].handler == handler && o->nflog[i].destination.address == address)
-            return &o->nflog[i];
+    for (size_t i = 0; i < alert->nflog_count; i++)
+        if (alert->nflog[i].handler == handler && alert->nflog[i].destination.address == address)
+            return &alert->nflog[i];
     return NULL;
 }
 
-struct kap_escalation *kap_escalation_add(struct kap_active_alert *o, const struct kap_sym *schedule)
+struct kap_escalation *kap_escalation_add(struct kap_active_alert *alert, const struct kap_sym *schedule)
 {
-    if (o->nescalations == KAP_ESCALATIONS_MAX)
+    if (alert->nescalations == KAP_ESCALATIONS_MAX)
         return NULL;
-    o->escalations = with_room(o->escalations, o->nescalations, sizeof *o->escalations);
-    o->escalations[o->nescalations] = (struct kap_escalation){ .schedule = schedule, .is_paused = true };
-    return &o->escalations[o->nescalations++];
+    alert->escalations = grow_array(alert->escalations, alert->nescalations, sizeof *alert->escalations);
+    alert->escalations[alert->nescalations] = (struct kap_escalation){ .schedule = schedule, .is_paused = true };
+    return &alert->escalations[alert->nescalations++];
 }
 
-struct kap_escalation *kap_escalation_find(const struct kap_active_alert *o, struct kap_str schedule)
+struct kap_escalation *kap_escalation_find(const struct kap_active_alert *alert, struct kap_str schedule)
 {
-    for (size_t i = 0; i < o->nescalations; i++)
-        if (kap_str_eq(kap_sym_str(o->escalations[i].schedule), schedule))
-            return &o->escalations[i];
+    for (size_t i = 0; i < alert->nescalations; i++)
+        if (kap_str_eq(kap_sym_str(alert->escalations[i].schedule), schedule))
+            return &alert->escalations[i];
     return NULL;
 }

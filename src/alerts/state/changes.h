@@ -13,7 +13,7 @@ struct kap_alert_change {
     struct kap_event *ev;            /* a reference, from which the alert borrows */
     void *texts;                     /* owned; has `by` and `note`. May be NULL */
     struct kap_listed_result result; /* with a handler: only this has changed, and of the alert only `id` is set */
-    bool is_held;                    /* no handler is notified */
+    bool is_muted;                   /* no handler is notified */
     bool is_stored;                  /* the state was stored before the start, or is from another member */
 };
 
@@ -22,7 +22,7 @@ struct kap_alert_changes_options {
     void (*changed)(void *ctx, const struct kap_alert_change *c); /* must not wait for the loop */
     /* All changes were reported. Called only on the thread and without locks, so it may wait. Returns the milliseconds
      * until the next call; 0: after the next change. May be NULL. */
-    int64_t (*settled)(void *ctx);
+    int64_t (*drained)(void *ctx);
 };
 
 struct kap_alert_changes *kap_alert_changes_new(const struct kap_alert_changes_options *opts);

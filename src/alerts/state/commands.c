@@ -8,7 +8,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define BEHIND_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
+#define SENDER_LAG_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
 
 enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE, DELETE_TOPIC, FORGET_TASK };
 
@@ -47,7 +47,7 @@ struct rows {
 };
 
 /* The open rows of a group. They are collected first, as each may be changed. */
-static struct rows rows_of(struct kap_topics *ts, uint64_t key)
+static struct rows find_group_rows(struct kap_topics *ts, uint64_t key)
 {
     struct rows rows = { 0 };
     struct kap_active_alert *o;
@@ -63,16 +63,16 @@ static struct rows rows_of(struct kap_topics *ts, uint64_t key)
     return rows;
 }
 
-struct ending {                 /* of some sources of a row */
+struct end_filter {             /* of some sources of a row */
     uint64_t key;               /* 0: all */
     const struct kap_sym *rule; /* NULL: any */
     int64_t last_ns;            /* no source whose event is later */
     const char *reason;
 };
 
-static const char *reason_of(void *ctx, const struct kap_alert_source *s)
+static const char *get_end_reason(void *ctx, const struct kap_alert_source *s)
 {
-    const struct ending *e = ctx;
+    const struct end_filter *e = ctx;
     return (!e->key || s->key == e->key) && (!e->rule || s->rule == e->rule) && s->time_ns <= e->last_ns ? e->reason
                                                                                                          : NULL;
 }
@@ -86,8 +86,8 @@ void kap_command_continue(const struct kap_alert_lookup *who, struct kap_buf *ou
 
 static bool is_of_run(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_str run)
 {
-    struct kap_str its;
-    return st && kap_event_packed_run(kap_state_event(ts, t, st), &its) && kap_str_eq(its, run);
+    struct kap_str state_run;
+    return st && kap_encoded_event_get_run(kap_state_get_event(ts, t, st), &state_run) && kap_str_eq(state_run, run);
 }
 
 /* Gives the alert to another topic of its node. If the node has raised an event there already, only the receipts and the
@@ -95,40 +95,40 @@ static bool is_of_run(struct kap_topics *ts, const struct kap_topic *t, const st
 static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from, struct kap_str topic,
                      const struct kap_alert_lookup *who, bool moves, struct kap_effects *effects)
 {
-    KAP_AUTO_BUF struct kap_buf cells = { 0 };
-    kap_active_alert_encode(from, &cells);
-    struct kap_active_alert *copy = kap_active_alert_decode(kap_buf_str(&cells));
-    struct kap_topic *t = kap_topics_for_event(ts, topic);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    kap_active_alert_encode(from, &encoded);
+    struct kap_active_alert *copy = kap_active_alert_decode(kap_buf_str(&encoded));
+    struct kap_topic *t = kap_topics_get_for_event(ts, topic);
     struct kap_state *st = kap_state_find(t, who->id);
     if (!moves) {
         copy->nflog_count = copy->nescalations = 0;
-        copy->is_assumed = !ts->opts.persist; /* then the states of anonymous topics go with each run */
-        copy->assumed = copy->level;
+        copy->is_nflog_assumed = !ts->opts.persist; /* then the states of anonymous topics go with each run */
+        copy->assumed_level = copy->level;
     }
     if (st && (is_of_run(ts, t, st, who->run) || (st->active_alert && st->active_alert->level != KAP_LEVEL_OK))) {
-        kap_active_alert_merge(kap_row_active_alert(ts, t, st, who->rule), copy, copy);
+        kap_active_alert_merge(kap_row_ensure_active_alert(ts, t, st, who->rule), copy, copy);
         kap_active_alert_free(copy);
     } else {
-        struct kap_event *ev = kap_row_event(from, kap_state_event(ts, from->topic, from->state));
+        struct kap_event *ev = kap_row_decode_event(from, kap_state_get_event(ts, from->topic, from->state));
         ev->topic = kap_sym_str(t->name);
         ev->node = kap_rule_read(who->rule).node;
-        st = kap_table_put(ts, t, ev, copy, from->state->sent);
+        st = kap_alert_table_put_row(ts, t, ev, copy, from->state->sent_level);
         kap_event_unref(ev);
     }
     struct kap_alert_source *s = kap_alert_source_find(st->active_alert, who->rule,
-                                                       kap_alert_source_key(who->task, who->group));
+                                                       kap_alert_source_make_key(who->task, who->group));
     if (s)
         kap_alert_source_set_rule(ts, st->active_alert, s, who->rule);
     st->active_alert->former_topic = moves && from->former_topic ? from->former_topic : from->topic->name;
-    kap_effects_changed(ts, effects, st->active_alert);
-    kap_row_wake(ts, st->active_alert, 0);
+    kap_effects_add_change(ts, effects, st->active_alert);
+    kap_row_set_timer(ts, st->active_alert, 0);
 }
 
 static void move_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                      struct kap_effects *effects)
 {
     copy_row(ts, o, who->anonymous.n ? who->anonymous : who->named, who, true, effects);
-    kap_effects_add(effects, KAP_EFFECT_CHANGED, kap_row_name_of(o))->time_ns = o->state->time_ns;
+    kap_effects_add(effects, KAP_EFFECT_CHANGED, kap_row_get_name(o))->time_ns = o->state->time_ns;
     kap_state_drop(ts, o->topic, o->state);
 }
 
@@ -154,25 +154,26 @@ static bool is_renumbered(const struct kap_alert_rule *was, const struct kap_ale
 static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                          const struct kap_task_rules *t, struct kap_effects *effects)
 {
-    struct kap_alert_source *s = kap_alert_source_find(o, who->rule, kap_alert_source_key(who->task, who->group));
+    struct kap_alert_source *s = kap_alert_source_find(o, who->rule, kap_alert_source_make_key(who->task, who->group));
     if (!s || s->rule == who->rule)
         return;
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(who->rule);
-    const struct kap_row_name row = kap_row_name_of(o);
+    const struct kap_row_name row = kap_row_get_name(o);
     const bool has_id = kap_str_eq(row.id, who->id);
     int64_t was_ns, is_ns;
     if (kap_str_to_i64(was.run, &was_ns) && kap_str_to_i64(is.run, &is_ns) && was_ns > is_ns)
         return; /* the replica runs an earlier definition */
     if (has_id && (kap_str_eq(row.topic, who->anonymous) || kap_str_eq(row.topic, who->named))) {
         kap_alert_source_set_rule(ts, o, s, who->rule);
-        kap_effects_changed(ts, effects, o);
-        kap_row_wake(ts, o, 0);
+        kap_effects_add_change(ts, effects, o);
+        kap_row_set_timer(ts, o, 0);
         if (who->named.n && was.hashes.naming && !kap_str_eq(was.topic, who->named))
             copy_row(ts, o, who->named, who, false, effects);
         return;
     }
     if (row.id.n == 0) { /* of an earlier release: the group continues under the default ID */
-        kap_sources_end(ts, o, effects, reason_of, &(struct ending){ s->key, s->rule, INT64_MAX, "its ID was empty" });
+        kap_sources_end(ts, o, effects, get_end_reason,
+                        &(struct end_filter){ s->key, s->rule, INT64_MAX, "its ID was empty" });
         return;
     }
     if (kap_str_eq(was.run, is.run))
@@ -181,15 +182,15 @@ static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, cons
     if (is_ours && (who->anonymous.n || who->named.n))
         move_row(ts, o, who, effects);
     else if (is_ours || (t && was.hashes.naming && !has_node(t, KAP_STR(""), was.hashes.naming)))
-        kap_sources_end(ts, o, effects, reason_of,
-                        &(struct ending){ s->key, s->rule, INT64_MAX, "its rule was changed" });
+        kap_sources_end(ts, o, effects, get_end_reason,
+                        &(struct end_filter){ s->key, s->rule, INT64_MAX, "its rule was changed" });
 }
 
 /* The script has got its first handlers. */
 static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_effects *effects)
 {
     const struct kap_active_alert *named = who->anonymous.n ? kap_row_find(ts, who->named, who->id) : NULL;
-    if (!named || !kap_alert_source_find(named, who->rule, kap_alert_source_key(who->task, who->group)))
+    if (!named || !kap_alert_source_find(named, who->rule, kap_alert_source_make_key(who->task, who->group)))
         return;
     const struct kap_topic *t = kap_topics_find(ts, who->anonymous);
     const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
@@ -197,7 +198,7 @@ static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_look
         copy_row(ts, named, who->anonymous, who, false, effects);
 }
 
-static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_continue(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_lookup who = get_group(r);
     int64_t run_ns;
@@ -206,8 +207,8 @@ static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct k
     kap_unlock(&ts->lock);
     kap_tasks_refresh(ts, who.task, true);
     kap_lock(&ts->lock);
-    const struct kap_task_rules *t = kap_task_rules_of(ts, who.task);
-    const struct rows rows = rows_of(ts, kap_alert_source_key(who.task, who.group));
+    const struct kap_task_rules *t = kap_task_rules_find(ts, who.task);
+    const struct rows rows = find_group_rows(ts, kap_alert_source_make_key(who.task, who.group));
     for (size_t i = 0; i < rows.n; i++)
         continue_row(ts, rows.v[i], &who, t && t->has_nodes && t->facts.run_ns == run_ns ? t : NULL, effects);
     kap_free((void *)rows.v);
@@ -222,21 +223,21 @@ void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, 
     add_time(out, last_ns);
 }
 
-static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_lookup who = get_group(r);
-    struct ending e = { kap_alert_source_key(who.task, who.group), NULL, (int64_t)kap_get_le64(r, "number"),
-                        "its group was deleted" };
+    struct end_filter e = { kap_alert_source_make_key(who.task, who.group), NULL, (int64_t)kap_get_le64(r, "number"),
+                            "its group was deleted" };
     if (r->bad)
         return;
-    const struct rows rows = rows_of(ts, e.key);
+    const struct rows rows = find_group_rows(ts, e.key);
     for (size_t i = 0; i < rows.n; i++) {
         const struct kap_alert_source *s = kap_alert_source_find(rows.v[i], who.rule, e.key);
         const struct kap_str topic = kap_sym_str(rows.v[i]->topic->name);
         e.rule = s ? s->rule : NULL;
-        if (s &&
-            (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named) || kap_alert_source_awaits(s, who.rule)))
-            kap_sources_end(ts, rows.v[i], effects, reason_of, &e);
+        if (s && (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named) ||
+                  kap_alert_source_is_of_old_run(s, who.rule)))
+            kap_sources_end(ts, rows.v[i], effects, get_end_reason, &e);
     }
     kap_free((void *)rows.v);
 }
@@ -251,7 +252,7 @@ void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by
 }
 
 /* Topics that the alert is published to get the end by their publish handler. */
-static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_end(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *other, *o = get_row(ts, r);
     const int64_t seen_ns = get_wall_time(r);
@@ -260,15 +261,15 @@ static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
     struct rows rows[2] = { { 0 }, { 0 } }; /* those of the node itself, and published ones */
     for (size_t at = 0; o && !r->bad && (other = kap_row_next_of_alert(ts, o, &at));) {
         struct rows *to = &rows[other->is_published];
-        if (other->level == KAP_LEVEL_OK || other->marks.began_ns > seen_ns)
+        if (other->level == KAP_LEVEL_OK || other->timestamps.began_ns > seen_ns)
             continue;
         KAP_GROW(to->v, to->cap, to->n + 1);
         to->v[to->n++] = other;
     }
     const struct rows *ended = &rows[rows[0].n == 0];
     for (size_t i = 0; i < ended->n; i++)
-        kap_sources_end(ts, ended->v[i], effects, reason_of,
-                        &(struct ending){ .last_ns = INT64_MAX, .reason = reason });
+        kap_sources_end(ts, ended->v[i], effects, get_end_reason,
+                        &(struct end_filter){ .last_ns = INT64_MAX, .reason = reason });
     kap_free((void *)rows[0].v);
     kap_free((void *)rows[1].v);
 }
@@ -281,7 +282,7 @@ void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out)
     kap_add_str(out, topic);
 }
 
-static void delete_topic(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_delete_topic(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_str topic = kap_get_bytes(r, "topic");
     if (r->bad || topic.n == 0)
@@ -298,7 +299,7 @@ void kap_command_forget_task(struct kap_str task, int64_t last_run_ns, struct ka
     add_time(out, last_run_ns);
 }
 
-static void forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_str task = kap_get_bytes(r, "task");
     const int64_t last_run_ns = (int64_t)kap_get_le64(r, "number");
@@ -306,8 +307,8 @@ static void forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_
         return;
     kap_unlock(&ts->lock);
     /* Rows that are not persisted go with their run, even if a handler is owed a recovery. */
-    if (!ts->opts.persist || !kap_topics_owes_ends(ts, task))
-        kap_topics_delete_of_task(ts, task, last_run_ns);
+    if (!ts->opts.persist || !kap_topics_has_due_recoveries(ts, task))
+        kap_topics_delete_task_topics(ts, task, last_run_ns);
     kap_lock(&ts->lock);
 }
 
@@ -323,14 +324,14 @@ void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation 
     kap_add_u64(out, from->step);
 }
 
-static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str schedule = kap_get_bytes(r, "schedule");
     const uint64_t round = kap_get_u64(r, "round"), step = kap_get_u64(r, "step");
     struct kap_escalation *e = o && !r->bad ? kap_escalation_find(o, schedule) : NULL;
     if (e && e->round == round && e->step == step && kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
-        kap_effects_changed(ts, effects, o);
+        kap_effects_add_change(ts, effects, o);
 }
 
 /* --- dead letters --- */
@@ -351,26 +352,27 @@ void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, st
 }
 
 /* The destination has the refused notification after all. It catches up with what has happened since. */
-static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const uint64_t tag = kap_get_u64(r, "tag");
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
     for (size_t i = 0; o && !r->bad && i < o->nflog_count; i++) {
-        struct kap_nflog_entry *c = &o->nflog[i];
-        if (c->result != KAP_RESULT_REFUSED || c->delivery != tag || !kap_str_eq(kap_sym_str(c->handler), handler))
+        struct kap_nflog_entry *entry = &o->nflog[i];
+        if (entry->result != KAP_RESULT_REFUSED || entry->tag != tag ||
+            !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        c->result = KAP_RESULT_SENT;
-        c->level = c->confirmed = level;
-        c->is_open = level != KAP_LEVEL_OK;
-        c->is_behind = level != o->level;
+        entry->result = KAP_RESULT_SENT;
+        entry->level = entry->confirmed_level = level;
+        entry->is_open = level != KAP_LEVEL_OK;
+        entry->is_out_of_date = level != o->level;
         if (level == o->level) {
-            c->shown = KAP_RESULT_SENT;
-            c->shown_ns = kap_clock_wall(ts->opts.clock);
+            entry->listed_result = KAP_RESULT_SENT;
+            entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
         }
-        kap_effects_changed(ts, effects, o);
-        kap_row_wake(ts, o, 0);
+        kap_effects_add_change(ts, effects, o);
+        kap_row_set_timer(ts, o, 0);
     }
 }
 
@@ -392,25 +394,25 @@ void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler
 
 /* It may have arrived after a notification with another level, so the destination catches up. One that is pending arrives later
  * in any case. */
-static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
     for (size_t i = 0; o && !r->bad && i < o->nflog_count; i++) {
-        struct kap_nflog_entry *c = &o->nflog[i];
-        if (c->level == level || !kap_str_eq(kap_sym_str(c->handler), handler))
+        struct kap_nflog_entry *entry = &o->nflog[i];
+        if (entry->level == level || !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        kap_nflog_add_levels(c, 1U << level);
-        if (kap_nflog_is_pending(c)) {
-            kap_effects_changed(ts, effects, o);
+        kap_nflog_add_levels(entry, 1U << level);
+        if (kap_nflog_is_pending(entry)) {
+            kap_effects_add_change(ts, effects, o);
             continue;
         }
-        c->level = c->confirmed = level;
-        c->is_open = level != KAP_LEVEL_OK;
-        c->is_behind = true;
-        kap_effects_changed(ts, effects, o);
-        kap_row_wake(ts, o, 0);
+        entry->level = entry->confirmed_level = level;
+        entry->is_open = level != KAP_LEVEL_OK;
+        entry->is_out_of_date = true;
+        kap_effects_add_change(ts, effects, o);
+        kap_row_set_timer(ts, o, 0);
     }
 }
 
@@ -431,7 +433,7 @@ struct post {
     int64_t starts_ns, ends_ns;
 };
 
-static struct kap_alert_source *firing_of(const struct kap_active_alert *o, int64_t starts_ns)
+static struct kap_alert_source *find_firing(const struct kap_active_alert *o, int64_t starts_ns)
 {
     for (size_t i = 0; i < o->nsources; i++)
         if (o->sources[i].expires_ns && o->sources[i].time_ns == starts_ns)
@@ -450,7 +452,7 @@ static uint64_t hash_sender(const struct kap_event *ev)
 }
 
 /* A sender that has restarted gives its alerts new starts, and never resolves the former ones. */
-static void drop_replaced(struct kap_topics *ts, struct kap_active_alert *o, uint64_t sender, int64_t starts_ns)
+static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert *o, uint64_t sender, int64_t starts_ns)
 {
     for (size_t i = o->nsources; i-- > 0 && sender != UNKNOWN_SENDER;) {
         struct kap_alert_source *s = &o->sources[i];
@@ -463,10 +465,10 @@ static void drop_replaced(struct kap_topics *ts, struct kap_active_alert *o, uin
 static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                           struct kap_alert_source *first, struct kap_effects *effects)
 {
-    struct kap_alert_source *s = first ? first : firing_of(o, p->starts_ns);
+    struct kap_alert_source *s = first ? first : find_firing(o, p->starts_ns);
     const uint64_t sender = hash_sender(p->ev);
     if (!s)
-        drop_replaced(ts, o, sender, p->starts_ns);
+        drop_replaced_firings(ts, o, sender, p->starts_ns);
     if (!s && o->nsources == KAP_SOURCES_MAX)
         kap_alert_source_drop(ts, o, o->sources);
     *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
@@ -476,10 +478,10 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
         p->ev->previous = o->level;
         if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
             p->ev->duration_ns = 0;
-        (void)kap_state_set(ts, o->topic, p->ev, o->state->sent, kap_clock_mono(ts->opts.clock));
+        (void)kap_state_set(ts, o->topic, p->ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
     }
-    kap_effects_changed(ts, effects, o);
-    kap_row_wake(ts, o, p->ends_ns);
+    kap_effects_add_change(ts, effects, o);
+    kap_row_set_timer(ts, o, p->ends_ns);
 }
 
 /* An end applies to the firing with its start. If there is none, its sender does not keep starts, and it applies to all that
@@ -487,7 +489,7 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
 static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                        struct kap_effects *effects)
 {
-    const struct kap_alert_source *own = firing_of(o, p->starts_ns);
+    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
     size_t ending = 0, open = 0;
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < o->nsources; i++) {
@@ -498,13 +500,13 @@ static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const 
             open += s->level != KAP_LEVEL_OK && pass == 0;
             if (ends && pass == 1) {
                 s->level = KAP_LEVEL_OK;
-                s->expires_ns = 1; /* It may return, unless note_resolved() follows. */
+                s->expires_ns = 1; /* It may return, unless mark_resolved() follows. */
             }
         }
         if (ending == 0 || ending == open)
             return ending > 0;
     }
-    kap_effects_changed(ts, effects, o);
+    kap_effects_add_change(ts, effects, o);
     return false;
 }
 
@@ -513,7 +515,7 @@ static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_l
 {
     struct kap_event *ev = kap_event_derive(p->ev, p->ev->topic);
     ev->previous = previous;
-    ev->tells_changes = true;
+    ev->reports_all_changes = true;
     kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
     kap_unlock(&ts->lock);
     kap_effects_run(ts, effects);
@@ -522,50 +524,50 @@ static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_l
 
 /* A second server that is some seconds behind still reports the episode that has just ended. If it continues to, its next
  * repetition opens the alert. */
-static bool is_behind(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
+static bool is_from_lagging_sender(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
-    return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - BEHIND_NS &&
-           kap_clock_wall(ts->opts.clock) - o->marks.reached_ns[KAP_LEVEL_OK] < BEHIND_NS;
+    return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - SENDER_LAG_NS &&
+           kap_clock_wall(ts->opts.clock) - o->timestamps.reached_ns[KAP_LEVEL_OK] < SENDER_LAG_NS;
 }
 
 static bool is_resolved(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
-    const struct kap_alert_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    const struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
     return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
 }
 
 /* The note is not for ever: a post that arrives after its `endsAt` looks like an end, although its sender may continue. */
-static void note_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
+static void mark_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
 {
     struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
-    struct kap_alert_source *s = o ? firing_of(o, p->starts_ns) : NULL;
+    struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
     if (!o || (s ? s->level != KAP_LEVEL_OK : o->nsources == KAP_SOURCES_MAX))
         return;
     *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
         .rule = o->rule,
         .key = UNKNOWN_SENDER,
         .time_ns = p->starts_ns,
-        .expires_ns = KAP_MAX(expires_ns, kap_clock_wall(ts->opts.clock) + KAP_POSTED_NS)
+        .expires_ns = KAP_MAX(expires_ns, kap_clock_wall(ts->opts.clock) + KAP_POSTED_LIFETIME_NS)
     };
-    kap_effects_changed(ts, effects, o);
+    kap_effects_add_change(ts, effects, o);
 }
 
 static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                            struct kap_effects *effects)
 {
-    const struct kap_alert_source *own = firing_of(o, p->starts_ns);
-    const bool is_news = p->starts_ns && (own ? own->level != KAP_LEVEL_OK : p->starts_ns == o->open_ns);
+    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
+    const bool is_newly_resolved = p->starts_ns && (own ? own->level != KAP_LEVEL_OK : p->starts_ns == o->open_ns);
     const int64_t expires_ns = own ? own->expires_ns : 0;
     if (o->level != KAP_LEVEL_OK && end_firing(ts, o, p, effects)) {
         if (__builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns) || p->ev->duration_ns < 0)
             p->ev->duration_ns = 0;
         raise_posted(ts, p, o->level, effects);
     }
-    if (is_news)
-        note_resolved(ts, p, expires_ns, effects);
+    if (is_newly_resolved)
+        mark_resolved(ts, p, expires_ns, effects);
 }
 
-static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
     p.ends_ns = (int64_t)kap_get_le64(r, "number");
@@ -576,7 +578,7 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
     const bool fires = !ends && !is_resolved(ts, o, &p);
     if (fires && is_open) {
         repeat_firing(ts, o, &p, NULL, effects);
-    } else if (fires && !is_behind(ts, o, &p)) {
+    } else if (fires && !is_from_lagging_sender(ts, o, &p)) {
         raise_posted(ts, &p, KAP_LEVEL_OK, effects);
         o = kap_row_find(ts, p.ev->topic, p.ev->id);
         if (o && o->nsources && o->sources[0].expires_ns && o->level != KAP_LEVEL_OK)
@@ -590,15 +592,15 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
-        [CONTINUE] = continue_group,
-        [END_GROUP] = end_group,
-        [END] = end_alert,
-        [ESCALATE] = escalate,
-        [POST] = post,
-        [REPLAYED] = replayed,
-        [ARRIVED_LATE] = arrived_late,
-        [DELETE_TOPIC] = delete_topic,
-        [FORGET_TASK] = forget_task,
+        [CONTINUE] = execute_continue,
+        [END_GROUP] = execute_end_group,
+        [END] = execute_end,
+        [ESCALATE] = execute_escalate,
+        [POST] = execute_post,
+        [REPLAYED] = execute_replayed,
+        [ARRIVED_LATE] = execute_arrived_late,
+        [DELETE_TOPIC] = execute_delete_topic,
+        [FORGET_TASK] = execute_forget_task,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -7,41 +7,41 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define LOOK_NS (20 * KAP_MS)
+#define BATCH_PAUSE_NS (20 * KAP_MS)
 #define ROUND_NS KAP_S /* from the start of one round to the next: a state that changes more often is not packed */
 enum {
-    LOOKS = 2000, /* states that are checked at a time */
-    PACKS = 400,  /* states that are packed at a time, which takes less than a millisecond */
-    SLACK = 16    /* minimum number of bytes that packing must save */
+    BATCH_CHECKS = 2000,      /* states that are checked at a time */
+    BATCH_COMPRESSIONS = 400, /* states that are packed at a time, which takes less than a millisecond */
+    MIN_SAVED_BYTES = 16      /* minimum number of bytes that packing must save */
 };
 
 void kap_compaction_done(struct kap_compaction *q)
 {
     kap_buf_done(&q->event);
-    kap_buf_done(&q->packed);
-    kap_buf_done(&q->like);
+    kap_buf_done(&q->difference);
+    kap_buf_done(&q->base);
 }
 
-enum { SHORTEST = 3 /* length of the shortest ID that is replaced */ };
+enum { SUBSTITUTED_MIN_BYTES = 3 /* length of the shortest ID that is replaced */ };
 
-static struct kap_str time_text(int64_t time_ns, char text[KAP_U64_BYTES])
+static struct kap_str encode_time(int64_t time_ns, char text[KAP_U64_BYTES])
 {
     return kap_strn(text, (size_t)(kap_put_i64(text, time_ns) - text));
 }
 
 /* Sets q->like to the pattern's event with this ID and time. */
-static void make_like(struct kap_compaction *q, const struct kap_state *pattern, struct kap_str id, int64_t time_ns)
+static void make_base(struct kap_compaction *q, const struct kap_state *pattern, struct kap_str id, int64_t time_ns)
 {
     char texts[2][KAP_U64_BYTES];
-    const struct kap_str from[] = { kap_state_id(pattern), time_text(pattern->time_ns, texts[0]) };
-    const struct kap_str to[] = { id, time_text(time_ns, texts[1]) };
+    const struct kap_str from[] = { kap_state_id(pattern), encode_time(pattern->time_ns, texts[0]) };
+    const struct kap_str to[] = { id, encode_time(time_ns, texts[1]) };
     struct kap_str left = kap_state_bytes(pattern);
-    kap_buf_reset(&q->like);
+    kap_buf_reset(&q->base);
     for (;;) {
         const char *first = NULL;
         size_t which = 0;
         for (size_t i = 0; i < KAP_COUNT(from); i++) {
-            const char *at = from[i].n < SHORTEST ? NULL : memmem(left.p, left.n, from[i].p, from[i].n);
+            const char *at = from[i].n < SUBSTITUTED_MIN_BYTES ? NULL : memmem(left.p, left.n, from[i].p, from[i].n);
             if (at && (!first || at < first)) {
                 first = at;
                 which = i;
@@ -49,12 +49,12 @@ static void make_like(struct kap_compaction *q, const struct kap_state *pattern,
         }
         if (!first)
             break;
-        kap_buf_addn(&q->like, left.p, (size_t)(first - left.p));
-        kap_buf_add(&q->like, to[which]);
+        kap_buf_addn(&q->base, left.p, (size_t)(first - left.p));
+        kap_buf_add(&q->base, to[which]);
         const char *rest = first + from[which].n;
         left = kap_strn(rest, left.n - (size_t)(rest - left.p));
     }
-    kap_buf_add(&q->like, left);
+    kap_buf_add(&q->base, left);
 }
 
 /* ---- differences ---- */
@@ -63,11 +63,11 @@ static void make_like(struct kap_compaction *q, const struct kap_state *pattern,
  * pattern to skip then, and the bytes that replace them. After the last equal bytes nothing follows. */
 
 enum {
-    SAME = 4,  /* number of equal bytes after which the texts count as equal again */
-    REACH = 48 /* number of bytes in which such a position is searched for */
+    MATCH_BYTES = 4,  /* number of equal bytes after which the texts count as equal again */
+    SEARCH_BYTES = 48 /* number of bytes in which such a position is searched for */
 };
 
-static size_t alike(struct kap_str a, struct kap_str b)
+static size_t count_common_prefix(struct kap_str a, struct kap_str b)
 {
     size_t n = 0;
     while (n < a.n && n < b.n && a.p[n] == b.p[n])
@@ -75,186 +75,186 @@ static size_t alike(struct kap_str a, struct kap_str b)
     return n;
 }
 
-static struct kap_str behind(struct kap_str s, size_t at)
+static struct kap_str skip_bytes(struct kap_str s, size_t at)
 {
     return kap_strn(s.p + at, s.n - at);
 }
 
 /* Finds the nearest position from which both texts are equal again. If there is none, the rest is stored as
  * different. */
-static void find_common(struct kap_str like, struct kap_str event, size_t *left_out, size_t *added)
+static void find_next_match(struct kap_str base, struct kap_str event, size_t *skipped, size_t *added)
 {
-    for (size_t both = 1; both <= REACH; both++)
-        for (size_t i = both > event.n ? both - event.n : 0; i <= both && i <= like.n; i++) {
-            const struct kap_str a = behind(like, i), b = behind(event, both - i);
-            if (alike(a, b) >= SAME || (a.n == b.n && kap_str_eq(a, b))) {
-                *left_out = i;
-                *added = both - i;
+    for (size_t distance = 1; distance <= SEARCH_BYTES; distance++)
+        for (size_t i = distance > event.n ? distance - event.n : 0; i <= distance && i <= base.n; i++) {
+            const struct kap_str a = skip_bytes(base, i), b = skip_bytes(event, distance - i);
+            if (count_common_prefix(a, b) >= MATCH_BYTES || (a.n == b.n && kap_str_eq(a, b))) {
+                *skipped = i;
+                *added = distance - i;
                 return;
             }
         }
-    *left_out = like.n;
+    *skipped = base.n;
     *added = event.n;
 }
 
 /* Writes the difference to q->packed. False: it would not be shorter. */
-static bool pack(struct kap_compaction *q, const struct kap_state *pattern, const struct kap_state *st)
+static bool write_difference(struct kap_compaction *q, const struct kap_state *pattern, const struct kap_state *st)
 {
     struct kap_str event = kap_state_bytes(st);
-    const size_t most = event.n - KAP_MIN(event.n, (size_t)SLACK);
-    make_like(q, pattern, kap_state_id(st), st->time_ns);
-    struct kap_str like = kap_buf_str(&q->like);
-    kap_buf_reset(&q->packed);
-    while (event.n && q->packed.n < most) {
-        const size_t same = alike(like, event);
-        size_t left_out, added;
-        like = behind(like, same);
-        event = behind(event, same);
-        find_common(like, event, &left_out, &added);
-        char *to = kap_put_u64(kap_buf_reserve(&q->packed, 3 * KAP_U64_BYTES + added), same);
+    const size_t limit = event.n - KAP_MIN(event.n, (size_t)MIN_SAVED_BYTES);
+    make_base(q, pattern, kap_state_id(st), st->time_ns);
+    struct kap_str base = kap_buf_str(&q->base);
+    kap_buf_reset(&q->difference);
+    while (event.n && q->difference.n < limit) {
+        const size_t same = count_common_prefix(base, event);
+        size_t skipped, added;
+        base = skip_bytes(base, same);
+        event = skip_bytes(event, same);
+        find_next_match(base, event, &skipped, &added);
+        char *to = kap_put_u64(kap_buf_reserve(&q->difference, 3 * KAP_U64_BYTES + added), same);
         if (event.n)
-            to = kap_put_str(kap_put_u64(to, left_out), kap_strn(event.p, added));
-        q->packed.n = (size_t)(to - q->packed.p);
-        like = behind(like, left_out);
-        event = behind(event, added);
+            to = kap_put_str(kap_put_u64(to, skipped), kap_strn(event.p, added));
+        q->difference.n = (size_t)(to - q->difference.p);
+        base = skip_bytes(base, skipped);
+        event = skip_bytes(event, added);
     }
-    return q->packed.n < most;
+    return q->difference.n < limit;
 }
 
-struct kap_str kap_state_event(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st)
+struct kap_str kap_state_get_event(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st)
 {
-    struct kap_compaction *q = &ts->quiet;
+    struct kap_compaction *q = &ts->compaction;
     if (!st->pattern)
         return kap_state_bytes(st);
     struct kap_reader r = { .in = kap_state_bytes(st) };
-    make_like(q, t->patterns[st->pattern - 1], kap_state_id(st), st->time_ns);
-    struct kap_str like = kap_buf_str(&q->like);
+    make_base(q, t->patterns[st->pattern - 1], kap_state_id(st), st->time_ns);
+    struct kap_str base = kap_buf_str(&q->base);
     kap_buf_reset(&q->event);
     while (r.in.n) {
         const size_t same = kap_get_u64(&r, "bytes");
-        kap_buf_addn(&q->event, like.p, same);
+        kap_buf_addn(&q->event, base.p, same);
         if (!r.in.n)
             break;
-        like = behind(like, same + kap_get_u64(&r, "bytes"));
+        base = skip_bytes(base, same + kap_get_u64(&r, "bytes"));
         kap_buf_add(&q->event, kap_get_bytes(&r, "bytes"));
     }
     return kap_buf_str(&q->event);
 }
 
 /* A copy of the state with another form of its event. */
-static struct kap_state *with_bytes(const struct kap_state *st, struct kap_str other)
+static struct kap_state *copy_with_bytes(const struct kap_state *st, struct kap_str other)
 {
     struct kap_state *copy = kap_state_new(kap_state_id(st), other, 0);
     copy->time_ns = st->time_ns;
-    copy->at_s = st->at_s;
+    copy->updated_s = st->updated_s;
     copy->level = st->level;
-    copy->sent = st->sent;
-    copy->fresh = st->fresh;
+    copy->sent_level = st->sent_level;
+    copy->is_fresh = st->is_fresh;
     return copy;
 }
 
 struct kap_state *kap_state_copy(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st)
 {
-    return with_bytes(st, kap_state_event(ts, t, st));
+    return copy_with_bytes(st, kap_state_get_event(ts, t, st));
 }
 
 /* Returns a packed copy. NULL: the state is not packed. */
-static struct kap_state *packed(struct kap_topics *ts, struct kap_topic *t, const struct kap_state *st)
+static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_state *st)
 {
-    struct kap_compaction *q = &ts->quiet;
-    size_t with = t->npatterns;
+    struct kap_compaction *q = &ts->compaction;
+    size_t number = t->npatterns;
     /* Uses the latest pattern. If the event differs too much, as after a change of the script or the tags, it becomes a
      * new pattern. */
-    const bool fits = with && pack(q, t->patterns[with - 1], st) && q->packed.n < st->n / 2;
-    if (!fits && with < PATTERNS) {
-        t->patterns = t->patterns ? t->patterns : KAP_ARRAY(struct kap_state *, PATTERNS);
-        t->patterns[with] = with_bytes(st, kap_state_bytes(st));
-        with = ++t->npatterns;
-        if (!pack(q, t->patterns[with - 1], st))
+    const bool fits = number && write_difference(q, t->patterns[number - 1], st) && q->difference.n < st->n / 2;
+    if (!fits && number < PATTERNS_MAX) {
+        t->patterns = t->patterns ? t->patterns : KAP_ARRAY(struct kap_state *, PATTERNS_MAX);
+        t->patterns[number] = copy_with_bytes(st, kap_state_bytes(st));
+        number = ++t->npatterns;
+        if (!write_difference(q, t->patterns[number - 1], st))
             return NULL;
     }
-    if (q->packed.n > st->n - SLACK)
+    if (q->difference.n > st->n - MIN_SAVED_BYTES)
         return NULL;
-    struct kap_state *small = with_bytes(st, kap_buf_str(&q->packed));
-    small->pattern = (unsigned)with;
+    struct kap_state *small = copy_with_bytes(st, kap_buf_str(&q->difference));
+    small->pattern = (unsigned)number;
     return small;
 }
 
 /* Each member forgets these states by its own clock, without an entry of the log. That is harmless: the state is OK and no handler
  * is owed anything, so the next event of its ID is sent in the same way with and without it. */
-static bool is_forgotten(const struct kap_topics *ts, const struct kap_state *st)
+static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_state *st)
 {
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK &&
            (!st->active_alert || st->active_alert->is_ended) &&
-           ts->quiet.now_ns / KAP_S - st->at_s > ts->opts.forget_after_ns / KAP_S;
+           ts->compaction.now_ns / KAP_S - st->updated_s > ts->opts.forget_after_ns / KAP_S;
 }
 
 /* False: all states of the topic were checked. */
-static bool look_at_topic(struct kap_topics *ts, struct kap_topic *t, struct kap_forgotten *gone, int *looks,
-                          int *packs)
+static bool compact_topic(struct kap_topics *ts, struct kap_topic *t, struct kap_forgotten *gone, int *checks_left,
+                          int *compressions_left)
 {
-    struct kap_compaction *q = &ts->quiet;
-    while (*looks > 0 && *packs > 0) {
+    struct kap_compaction *q = &ts->compaction;
+    while (*checks_left > 0 && *compressions_left > 0) {
         struct kap_state *st = kap_table_next(&t->states, &q->state), *small;
         if (!st) {
             kap_table_fit(&t->states);
             return false;
         }
-        --*looks;
-        if (is_forgotten(ts, st)) {
+        --*checks_left;
+        if (should_be_forgotten(ts, st)) {
             KAP_GROW(gone->v, gone->cap, gone->n + 1);
             gone->v[gone->n].topic = kap_strdup(t->name->s);
             gone->v[gone->n++].id = kap_strndup(kap_state_id(st).p, st->id_n);
             kap_state_drop(ts, t, st);
-        } else if (st->fresh) {
-            st->fresh = false; /* it is packed in the next round if it does not change */
+        } else if (st->is_fresh) {
+            st->is_fresh = false; /* it is packed in the next round if it does not change */
             q->rounds = 2;
-        } else if (!st->pattern && st->level == KAP_LEVEL_OK && st->n > 4 * SLACK) {
-            --*packs;
-            if ((small = packed(ts, t, st)))
+        } else if (!st->pattern && st->level == KAP_LEVEL_OK && st->n > 4 * MIN_SAVED_BYTES) {
+            --*compressions_left;
+            if ((small = compress_state(ts, t, st)))
                 kap_state_put(t, small);
         }
     }
     return true;
 }
 
-static int64_t next_look_ns(const struct kap_compaction *q)
+static int64_t get_next_batch_time(const struct kap_compaction *q)
 {
     const bool is_in_round = q->topic || q->state;
-    return KAP_MAX(q->now_ns + LOOK_NS, is_in_round ? 0 : q->round_began_ns + ROUND_NS);
+    return KAP_MAX(q->now_ns + BATCH_PAUSE_NS, is_in_round ? 0 : q->round_began_ns + ROUND_NS);
 }
 
-void kap_compaction_changed(struct kap_topics *ts)
+void kap_compaction_schedule(struct kap_topics *ts)
 {
-    struct kap_compaction *q = &ts->quiet;
+    struct kap_compaction *q = &ts->compaction;
     q->rounds = 2;
-    q->next_ns = KAP_MIN(q->next_ns, next_look_ns(q));
+    q->next_ns = KAP_MIN(q->next_ns, get_next_batch_time(q));
 }
 
 /* Checks all states, some at a time, as long as there is something to do. */
 void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten *gone)
 {
-    struct kap_compaction *q = &ts->quiet;
-    int looks = LOOKS, packs = PACKS;
+    struct kap_compaction *q = &ts->compaction;
+    int checks_left = BATCH_CHECKS, compressions_left = BATCH_COMPRESSIONS;
     void *t;
     q->now_ns = now_ns;
     if (now_ns < q->next_ns)
         return;
     if (!q->topic && !q->state)
         q->round_began_ns = now_ns;
-    while (looks > 0 && packs > 0) {
+    while (checks_left > 0 && compressions_left > 0) {
         size_t at = q->topic;
         if (!kap_map_next(ts->topics, &at, NULL, &t)) {
             q->topic = q->state = 0;
             q->rounds -= q->rounds > 0;
             break;
         }
-        if (look_at_topic(ts, t, gone, &looks, &packs))
+        if (compact_topic(ts, t, gone, &checks_left, &compressions_left))
             break;
         q->topic = at;
         q->state = 0;
     }
-    q->next_ns = q->rounds || q->topic || q->state ? next_look_ns(q)
-                 : ts->opts.forget_after_ns > 0    ? now_ns + KAP_MAX(ts->opts.forget_after_ns / 16, LOOK_NS)
+    q->next_ns = q->rounds || q->topic || q->state ? get_next_batch_time(q)
+                 : ts->opts.forget_after_ns > 0    ? now_ns + KAP_MAX(ts->opts.forget_after_ns / 16, BATCH_PAUSE_NS)
                                                    : INT64_MAX;
 }

@@ -9,7 +9,7 @@
 #include <math.h>
 
 /* One of the two output forms: how quotes of the JSON and bytes of its strings are escaped. */
-struct form {
+struct format {
     bool in_json;
     struct kap_str quote;
     struct kap_escapes string, plain; /* within a string of the JSON; outside of strings */
@@ -18,7 +18,7 @@ struct form {
 enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE, RETURN, TAB, LESS, GREATER, AND, APOSTROPHE, PLUS };
 #define STOP8 STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP
 #define STOP64 STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8
-#define KINDS \
+#define BYTE_CLASSES \
     { \
         STOP8, STOP, TAB, LINE, STOP, STOP, RETURN, STOP, STOP, STOP8, \
             STOP8, [0x80] = STOP64, STOP64, ['"'] = QUOTE, ['\\'] = BACKSLASH, ['<'] = LESS, ['>'] = GREATER, \
@@ -29,10 +29,10 @@ enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE, RETURN, TAB, LESS, GR
         s, sizeof(s) - 1 \
     }
 
-static const struct form forms[] = {
+static const struct format formats[] = {
     { false,
       KAP_STR("&#34;"),
-      { KINDS,
+      { BYTE_CLASSES,
         { { "", 1 },
           TEXT("\\&#34;"),
           TEXT("\\\\"),
@@ -47,7 +47,7 @@ static const struct form forms[] = {
       { { ['+'] = 1 }, { { "", 1 }, TEXT("&#43;") } } },
     { true,
       KAP_STR("\\u0026#34;"),
-      { KINDS,
+      { BYTE_CLASSES,
         { { "", 1 },
           TEXT("\\\\\\u0026#34;"),
           TEXT("\\\\\\\\"),
@@ -63,7 +63,7 @@ static const struct form forms[] = {
 };
 
 /* Appends control characters and bytes that may be invalid UTF-8. Returns the number of bytes read. */
-static size_t add_unusual(struct kap_buf *out, const struct form *f, struct kap_str s)
+static size_t add_rare_bytes(struct kap_buf *out, const struct format *f, struct kap_str s)
 {
     size_t n = 0;
     while (n < s.n && f->string.kind[(unsigned char)s.p[n]] == STOP)
@@ -78,7 +78,7 @@ static size_t add_unusual(struct kap_buf *out, const struct form *f, struct kap_
     return n;
 }
 
-static void add_text(struct kap_buf *out, const struct form *f, struct kap_str s)
+static void add_text(struct kap_buf *out, const struct format *f, struct kap_str s)
 {
     enum { SHORT = 64 };
     char *to = s.n <= SHORT ? kap_buf_reserve(out, s.n) : NULL;
@@ -89,19 +89,19 @@ static void add_text(struct kap_buf *out, const struct form *f, struct kap_str s
     while (s.n) {
         size_t n = kap_escape(out, s, &f->string);
         if (n < s.n)
-            n += add_unusual(out, f, kap_strn(s.p + n, s.n - n));
+            n += add_rare_bytes(out, f, kap_strn(s.p + n, s.n - n));
         s = kap_strn(s.p + n, s.n - n);
     }
 }
 
-static void add_string(struct kap_buf *out, const struct form *f, struct kap_str s)
+static void add_string(struct kap_buf *out, const struct format *f, struct kap_str s)
 {
     kap_buf_add(out, f->quote);
     add_text(out, f, s);
     kap_buf_add(out, f->quote);
 }
 
-static void add_float(struct kap_buf *out, const struct form *f, double v)
+static void add_float(struct kap_buf *out, const struct format *f, double v)
 {
     KAP_AUTO_BUF struct kap_buf number = { 0 };
     const size_t before = out->n;
@@ -113,7 +113,7 @@ static void add_float(struct kap_buf *out, const struct form *f, double v)
     kap_escape(out, kap_buf_str(&number), &f->plain);
 }
 
-static void add_value(struct kap_buf *out, const struct form *f, const struct kap_value *v)
+static void add_value(struct kap_buf *out, const struct format *f, const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_FLOAT:
@@ -136,7 +136,7 @@ static void add_value(struct kap_buf *out, const struct form *f, const struct ka
     kap_buf_add(out, KAP_STR("null"));
 }
 
-static void add_tags(struct kap_buf *out, const struct form *f, const struct kap_tags *tags)
+static void add_tags(struct kap_buf *out, const struct format *f, const struct kap_tags *tags)
 {
     for (uint32_t i = 0; i < tags->n; i++) {
         if (i)
@@ -147,19 +147,19 @@ static void add_tags(struct kap_buf *out, const struct form *f, const struct kap
     }
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
 
-static void add_fields(struct kap_buf *out, const struct form *f, const struct kap_field *fields, size_t n)
+static void add_fields(struct kap_buf *out, const struct format *f, const struct kap_field *fields, size_t n)
 {
     struct kap_field few[16];
     KAP_AUTO_FREE struct kap_field *many = n > KAP_COUNT(few) ? KAP_ARRAY(struct kap_field, n) : NULL;
     struct kap_field *sorted = many ? many : few;
     if (n)
         memcpy(sorted, fields, n * sizeof *sorted);
-    kap_sort(sorted, n, sizeof *sorted, by_key);
+    kap_sort(sorted, n, sizeof *sorted, compare_field_keys);
     for (size_t i = 0; i < n; i++) {
         if (i)
             kap_buf_addc(out, ',');
@@ -185,8 +185,8 @@ enum { NAME, TASK, GROUP, TAGS, HOST, CLUSTER, SERVER, ID, FIELDS, LEVEL, TIME, 
 static const struct kap_str pieces[][PIECES] = { PIECES_WITH("&#34;", "\n"), PIECES_WITH("\\u0026#34;", "\\n") };
 
 /* Inlined for each form, so that the pieces are constants. */
-static inline __attribute__((always_inline)) void write_in(const struct kap_event *ev, const struct form *f,
-                                                           const struct kap_str *piece, struct kap_buf *out)
+static inline __attribute__((always_inline)) void write_details(const struct kap_event *ev, const struct format *f,
+                                                                const struct kap_str *piece, struct kap_buf *out)
 {
     kap_buf_reserve(out, 1500); /* enough for most events */
     kap_buf_add(out, piece[NAME]);
@@ -221,7 +221,7 @@ static inline __attribute__((always_inline)) void write_in(const struct kap_even
 void kap_details_write(const struct kap_event *ev, bool in_json, struct kap_buf *out)
 {
     if (in_json)
-        write_in(ev, &forms[1], pieces[1], out);
+        write_details(ev, &formats[1], pieces[1], out);
     else
-        write_in(ev, &forms[0], pieces[0], out);
+        write_details(ev, &formats[0], pieces[0], out);
 }

@@ -5,7 +5,7 @@
 
 #include "alerts/state/event.h"
 
-#define KAP_DETAILS_WHOLE "{{ json . }}"
+#define KAP_DEFAULT_DETAILS "{{ json . }}"
 
 /* Appends the result of that template. `in_json`: escaped for a JSON string, without the quotes. */
 void kap_details_write(const struct kap_event *ev, bool in_json, struct kap_buf *out);

@@ -28,7 +28,7 @@ static inline const struct kap_sym *get_sym(struct kap_reader *r) /* NULL: the t
     return s.n ? kap_sym(s) : NULL;
 }
 
-static inline uint64_t mix(uint64_t hash, uint64_t more)
+static inline uint64_t mix_hash(uint64_t hash, uint64_t more)
 {
     return (hash ^ hash >> 29) * UINT64_C(0x9e3779b97f4a7c15) + more;
 }

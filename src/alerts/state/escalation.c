@@ -9,11 +9,11 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define FAILS_NS (20 * KAP_S)   /* a contact has failed when all attempts have failed for so long.. */
-#define FAILED_NS (60 * KAP_S)  /* ..and the latest one is not older than this */
-#define INCIDENT_NS KAP_S       /* by then the incident of a new alert is known */
-#define PENDING_NS (5 * KAP_S)  /* between two looks at the page of a storm that is not delivered yet */
-#define COVERING_NS (5 * KAP_S) /* by then the acknowledgement of an incident is copied */
+#define FAILING_NS (20 * KAP_S)        /* a contact has failed when all attempts have failed for so long.. */
+#define FAILURE_EXPIRY_NS (60 * KAP_S) /* ..and the latest one is not older than this */
+#define INCIDENT_WAIT_NS KAP_S         /* by then the incident of a new alert is known */
+#define STORM_POLL_NS (5 * KAP_S)      /* between two looks at the page of a storm that is not delivered yet */
+#define ACK_COPY_WAIT_NS (5 * KAP_S)   /* by then the acknowledgement of an incident is copied */
 
 /* --- steps and failures, which this member keeps for itself --- */
 
@@ -24,7 +24,7 @@ void kap_escalation_forget_steps(struct kap_topics *ts)
         kap_steps_free(kap_map_del(ts->table.steps, name));
 }
 
-const struct kap_steps *kap_escalation_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns)
+const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns)
 {
     const struct kap_schedules *all = &ts->schedules;
     if (!all->steps)
@@ -60,30 +60,30 @@ void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, con
         t->failures = kap_map_new();
     if (!f)
         (void)kap_map_put(t->failures, r->handler, f = KAP_NEW(struct failure));
-    if (r->wall_ns - f->latest_ns > FAILED_NS) {
+    if (r->wall_ns - f->latest_ns > FAILURE_EXPIRY_NS) {
         f->first_ns = r->wall_ns;
-        kap_topic_changed(ts, t);
+        kap_topic_mark_changed(ts, t);
     }
     f->latest_ns = r->wall_ns;
 }
 
 static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    const struct kap_map *failures = v->o->topic->failures;
+    const struct kap_map *failures = v->alert->topic->failures;
     const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
     if (!f || !kap_nflog_is_pending(r))
         return r->result == KAP_RESULT_REFUSED;
-    if (v->now_ns - f->first_ns < FAILS_NS)
-        kap_reconcile_again(v, f->first_ns + FAILS_NS);
-    return v->now_ns - f->first_ns >= FAILS_NS &&
-           (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILED_NS);
+    if (v->now_ns - f->first_ns < FAILING_NS)
+        kap_reconcile_again(v, f->first_ns + FAILING_NS);
+    return v->now_ns - f->first_ns >= FAILING_NS &&
+           (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILURE_EXPIRY_NS);
 }
 
 /* --- contacts --- */
 
-static bool applies(struct kap_reconcile *v, struct kap_handler *h)
+static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
 {
-    return !h->disabled && kap_due_is_on(v, h) && kap_due_matches(v, h, v->o->previous);
+    return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
 }
 
 static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
@@ -93,79 +93,80 @@ static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *
         return true;
     if (r->result == KAP_RESULT_REFUSED)
         return !kap_due_is_refused(r, h);
-    return !r->is_open || r->is_unsure || r->level != v->o->level ||
+    return !r->is_open || r->is_uncertain || r->level != v->alert->level ||
            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
 }
 
 /* False: the contact has failed, or does not apply. */
 static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
-    if (!applies(v, h))
+    if (!is_contact_eligible(v, h))
         return false;
-    struct kap_nflog_entry *r = kap_due_nflog_entry(v, h);
+    struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
     if (is_due(v, r, h, since_ns))
-        kap_due_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+        kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
     if (h->rules.repeat_ns && r->is_open)
         kap_reconcile_again(v, r->queued_ns + h->rules.repeat_ns);
     return !has_failed(v, r);
 }
 
 /* The same for a step, in which the page of the alert's storm stands for its own. */
-static bool notify_in_sync(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
+static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
-    const struct kap_nflog_entry *page = kap_storm_page(v, h);
-    if (!page || !applies(v, h))
+    const struct kap_nflog_entry *page = kap_storm_find_page(v, h);
+    if (!page || !is_contact_eligible(v, h))
         return notify_contact(v, h, since_ns);
     if (kap_nflog_is_pending(page)) /* its result wakes only its own row */
-        kap_reconcile_again(v, v->now_ns + PENDING_NS);
+        kap_reconcile_again(v, v->now_ns + STORM_POLL_NS);
     return !has_failed(v, page);
 }
 
 /* A contact follows after its `after`, or at once when the one before has failed. False: all have failed. */
 static bool notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
 {
-    bool reaches = false, follows = false;
+    bool is_reachable = false, has_previous_failed = false;
     for (size_t i = 0; i < p->n; i++) {
-        int64_t at_ns = start_ns + (follows ? 0 : p->contacts[i].after_ns);
+        int64_t at_ns = start_ns + (has_previous_failed ? 0 : p->contacts[i].after_ns);
         if (kap_storm_applies(v->ts, p->contacts[i].handler))
-            at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_NS);
+            at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_WAIT_NS);
         if (at_ns > v->now_ns) {
             kap_reconcile_again(v, at_ns);
             return true;
         }
-        follows = !notify_in_sync(v, p->contacts[i].handler, since_ns);
-        reaches |= !follows;
+        has_previous_failed = !notify_step_contact(v, p->contacts[i].handler, since_ns);
+        is_reachable |= !has_previous_failed;
     }
-    return reaches;
+    return is_reachable;
 }
 
 /* Those who were notified get the changes of the level, also when it is no longer their turn. Somebody who may have missed
  * the end of the previous occurrence is not woken for that: the end of this one goes there too. */
 static void update_contacts(struct kap_reconcile *v)
 {
-    for (size_t i = 0; i < v->o->nflog_count; i++) {
-        struct kap_nflog_entry *r = &v->o->nflog[i];
-        const bool differs = r->is_open && (r->level != v->o->level || r->is_unsure);
+    for (size_t i = 0; i < v->alert->nflog_count; i++) {
+        struct kap_nflog_entry *r = &v->alert->nflog[i];
+        const bool differs = r->is_open && (r->level != v->alert->level || r->is_uncertain);
         struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
-                                    ? kap_topics_contact(v->ts, kap_sym_str(r->handler))
+                                    ? kap_topics_find_contact(v->ts, kap_sym_str(r->handler))
                                     : NULL;
-        if (h && h->destination.address == r->destination.address && !kap_due_is_refused(r, h) && applies(v, h))
-            kap_due_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+        if (h && h->destination.address == r->destination.address && !kap_due_is_refused(r, h) &&
+            is_contact_eligible(v, h))
+            kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
         kap_handler_unref(h);
     }
 }
 
 /* --- steps --- */
 
-static int64_t start_of(const struct kap_escalation *e, const struct kap_steps *steps, size_t step)
+static int64_t get_step_start(const struct kap_escalation *e, const struct kap_steps *steps, size_t step)
 {
     return e->round_ns + (step ? e->steps_ms[step] * KAP_MS : steps->v[0].after_ns);
 }
 
 /* The step has named the person who has begun a shift since. */
-static bool is_passed(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
+static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
 {
-    return steps->v[i].are == KAP_PEOPLE_NEXT && e->shift_ns > start_of(e, steps, i);
+    return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
 }
 
 /* A person whom several steps name is notified once in a round, unless a step is there to do that. The person who begins a
@@ -174,17 +175,17 @@ static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e,
                         size_t i)
 {
     const struct kap_step_people *step = &steps->v[i];
-    int64_t start_ns = start_of(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
-    if (is_passed(e, steps, i))
+    int64_t start_ns = get_step_start(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
+    if (is_step_obsolete(e, steps, i))
         return true;
-    if (e->shifted >> i & 1) {
+    if (e->shifted_steps >> i & 1) {
         start_ns = KAP_MAX(start_ns, e->shift_ns);
         since_ns = KAP_MAX(since_ns, e->shift_ns);
     }
-    bool reaches = false;
+    bool is_reachable = false;
     for (size_t k = 0; k < step->n; k++)
-        reaches |= notify_person(v, &step->v[k], start_ns, since_ns);
-    return reaches;
+        is_reachable |= notify_person(v, &step->v[k], start_ns, since_ns);
+    return is_reachable;
 }
 
 static void take_step(struct kap_escalation *e, int64_t wall_ns)
@@ -195,32 +196,32 @@ static void take_step(struct kap_escalation *e, int64_t wall_ns)
 
 static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
-    bool reaches = false, any_reaches = false;
+    bool is_reachable = false, is_any_reachable = false;
     for (size_t i = 0; i <= e->step; i++) {
-        reaches = notify_step(v, e, steps, i);
-        any_reaches |= reaches && !is_passed(e, steps, i);
+        is_reachable = notify_step(v, e, steps, i);
+        is_any_reachable |= is_reachable && !is_step_obsolete(e, steps, i);
     }
     while ((size_t)e->step + 1 < steps->n) {
-        const int64_t due_ns = start_of(e, steps, e->step) + steps->v[e->step + 1].after_ns -
+        const int64_t due_ns = get_step_start(e, steps, e->step) + steps->v[e->step + 1].after_ns -
                                steps->v[e->step].after_ns;
-        if (reaches && due_ns > v->now_ns) {
+        if (is_reachable && due_ns > v->now_ns) {
             kap_reconcile_again(v, due_ns);
             break;
         }
         take_step(e, v->now_ns);
-        any_reaches |= reaches = notify_step(v, e, steps, e->step);
+        is_any_reachable |= is_reachable = notify_step(v, e, steps, e->step);
     }
-    e->reached_nobody = !any_reaches;
+    e->reached_nobody = !is_any_reachable;
 }
 
 bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
                             int64_t wall_ns)
 {
-    const struct kap_steps *steps = kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
     if (!steps || e->is_paused || (size_t)e->step + 1 >= steps->n)
         return false;
     take_step(e, wall_ns);
-    kap_row_wake(ts, o, 0);
+    kap_row_set_timer(ts, o, 0);
     return true;
 }
 
@@ -230,7 +231,7 @@ struct acknowledgement {
     struct kap_arena *arena;
     struct kap_str by, note;
     int64_t created_ns, expires_ns;
-    struct kap_silence_alert of; /* without its strings */
+    struct kap_silence_alert entry; /* without its strings */
 };
 
 static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
@@ -250,18 +251,18 @@ static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalatio
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
     for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
-        for (size_t k = 0; k < steps->v[i].n && e->shifted >> i & 1; k++)
+        for (size_t k = 0; k < steps->v[i].n && e->shifted_steps >> i & 1; k++)
             for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
                 struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
-                const struct kap_nflog_entry *r = kap_nflog_find(v->o, h->name, h->destination.address);
+                const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
                 if (r && r->queued_ns >= e->shift_ns ? r->result != KAP_RESULT_REFUSED
                                                      : notify_contact(v, h, e->shift_ns))
                     break;
             }
-    if (!kap_due_acknowledgement(v->ts, v->o, v->now_ns, copy_acknowledgement, &a) || !a.of.notifies ||
-        a.created_ns == e->handed_ns)
+    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &a) || !a.entry.notifies ||
+        a.created_ns == e->handover_ns)
         return;
-    e->handed_ns = a.created_ns;
+    e->handover_ns = a.created_ns;
     struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, a.by);
     for (size_t c = 0; person->v[0].n && c < person->v[0].v[0].n; c++)
         if (notify_contact(v, person->v[0].v[0].contacts[c].handler, v->now_ns))
@@ -269,35 +270,36 @@ static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalatio
     kap_steps_free(person);
 }
 
-bool kap_escalation_asks_for_elders(const struct kap_active_alert *o, int64_t wall_ns)
+bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
-        if (e->round == 1 && !e->is_paused && !e->covered_ns && wall_ns - e->round_ns >= INCIDENT_NS)
+        if (e->round == 1 && !e->is_paused && !e->ack_copied_ns && wall_ns - e->round_ns >= INCIDENT_WAIT_NS)
             return true;
     }
     return false;
 }
 
-static bool cover(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *elder)
+static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalation *e,
+                                    const struct kap_active_alert *earlier)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
-    if (!kap_due_acknowledgement(v->ts, elder, v->now_ns, copy_acknowledgement, &a) || !a.of.covers_incident ||
-        a.of.level < v->o->level || v->o->marks.began_ns < a.of.seen_ns)
+    if (!kap_due_find_acknowledgement(v->ts, earlier, v->now_ns, copy_acknowledgement, &a) ||
+        !a.entry.covers_incident || a.entry.level < v->alert->level || v->alert->timestamps.began_ns < a.entry.seen_ns)
         return false;
-    struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COVER, kap_row_name_of(v->o));
+    struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COPY_ACK, kap_row_get_name(v->alert));
     to->by = kap_arena_str(v->effects->arena, a.by);
     to->note = kap_arena_str(v->effects->arena, a.note);
     to->time_ns = a.expires_ns;
-    e->covered_ns = v->now_ns;
+    e->ack_copied_ns = v->now_ns;
     return true;
 }
 
-static void join(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *elder)
+static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *earlier)
 {
-    const struct kap_escalation *theirs = kap_escalation_find(elder, kap_sym_str(e->schedule));
-    if (!theirs || theirs->is_paused || elder->level < v->o->level || theirs->round_ns >= e->round_ns ||
+    const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
+    if (!theirs || theirs->is_paused || earlier->level < v->alert->level || theirs->round_ns >= e->round_ns ||
         theirs->step < e->step)
         return;
     e->round_ns = theirs->round_ns;
@@ -309,25 +311,26 @@ static void join(struct kap_reconcile *v, struct kap_escalation *e, const struct
  * acknowledgement of that. */
 static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
 {
-    if (e->round != 1 || e->covered_ns)
+    if (e->round != 1 || e->ack_copied_ns)
         return;
-    if (v->now_ns - e->round_ns < INCIDENT_NS && v->ts->opts.driver.elders)
-        kap_reconcile_again(v, e->round_ns + INCIDENT_NS);
-    for (size_t i = 0; i < v->nelders; i++) {
-        const struct kap_active_alert *other, *elder = kap_row_find(v->ts, v->elders[i].topic, v->elders[i].id);
-        if (!elder || elder->level == KAP_LEVEL_OK)
+    if (v->now_ns - e->round_ns < INCIDENT_WAIT_NS && v->ts->opts.driver.find_earlier_alerts)
+        kap_reconcile_again(v, e->round_ns + INCIDENT_WAIT_NS);
+    for (size_t i = 0; i < v->nearlier_alerts; i++) {
+        const struct kap_active_alert *other,
+            *earlier = kap_row_find(v->ts, v->earlier_alerts[i].topic, v->earlier_alerts[i].id);
+        if (!earlier || earlier->level == KAP_LEVEL_OK)
             continue;
-        if (cover(v, e, elder))
+        if (inherit_acknowledgement(v, e, earlier))
             return;
-        for (size_t at = 0; (other = kap_row_next_of_alert(v->ts, elder, &at));)
-            if (other != v->o)
-                join(v, e, other);
+        for (size_t at = 0; (other = kap_row_next_of_alert(v->ts, earlier, &at));)
+            if (other != v->alert)
+                join_escalation(v, e, other);
     }
 }
 
 /* --- rounds --- */
 
-struct sending { /* what the handlers of the topic with one schedule say */
+struct handler_settings { /* what the handlers of the topic with one schedule say */
     bool matches, is_on, ignores_silences;
     int64_t repeat_ns;
 };
@@ -337,20 +340,21 @@ static void begin_round(struct kap_reconcile *v, struct kap_escalation *e)
     e->round++;
     e->round_ns = v->now_ns;
     e->step = 0;
-    e->level = v->o->level;
+    e->level = v->alert->level;
     e->is_paused = false;
 }
 
-static int64_t next_round_ns(const struct kap_escalation *e, const struct kap_steps *steps, const struct sending *s)
+static int64_t get_next_round_time(const struct kap_escalation *e, const struct kap_steps *steps,
+                                   const struct handler_settings *s)
 {
     const int64_t repeat_ns = s->repeat_ns ? s->repeat_ns : steps->repeat_ns;
-    return repeat_ns && (size_t)e->step + 1 == steps->n ? start_of(e, steps, e->step) + repeat_ns : INT64_MAX;
+    return repeat_ns && (size_t)e->step + 1 == steps->n ? get_step_start(e, steps, e->step) + repeat_ns : INT64_MAX;
 }
 
-static uint16_t hash_of_people(const struct kap_steps *steps, size_t i)
+static uint16_t hash_people_on_call(const struct kap_steps *steps, size_t i)
 {
     uint64_t hash = 0;
-    if (i >= steps->n || steps->v[i].are != KAP_PEOPLE_ON_CALL)
+    if (i >= steps->n || steps->v[i].selection != KAP_PEOPLE_ON_CALL)
         return 0;
     for (size_t k = 0; k < steps->v[i].n; k++)
         hash += kap_str_hash(steps->v[i].v[k].id);
@@ -358,68 +362,70 @@ static uint16_t hash_of_people(const struct kap_steps *steps, size_t i)
 }
 
 /* Only the steps with other people are notified again, so a handover in a second schedule does not wake the first one. */
-static void note_shift(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+static void detect_shift_change(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     unsigned shifted = 0;
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++) {
-        const uint16_t people = hash_of_people(steps, i);
-        shifted |= (unsigned)(people && e->people[i] && people != e->people[i]) << i;
-        e->people[i] = people;
+        const uint16_t people = hash_people_on_call(steps, i);
+        shifted |= (unsigned)(people && e->people_hashes[i] && people != e->people_hashes[i]) << i;
+        e->people_hashes[i] = people;
     }
     if (shifted && (e->round || e->acknowledged_ns)) {
         e->shift_ns = v->now_ns;
-        e->shifted = (uint16_t)shifted;
+        e->shifted_steps = (uint16_t)shifted;
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     kap_reconcile_again(v, steps->until_ns);
 }
 
 /* True: people are notified now. */
-static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const struct sending *s)
+static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const struct handler_settings *s)
 {
-    const unsigned holds = kap_reconcile_holds(v) & (s->ignores_silences ? ~(unsigned)KAP_MUTED_SILENCE : ~0U);
-    const struct kap_steps *steps = kap_escalation_steps(v->ts, kap_sym_str(e->schedule), v->now_ns);
-    const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->o->rule);
+    const unsigned mutes = kap_reconcile_get_mutes(v) & (s->ignores_silences ? ~(unsigned)KAP_MUTED_SILENCE : ~0U);
+    const struct kap_steps *steps = kap_escalation_get_steps(v->ts, kap_sym_str(e->schedule), v->now_ns);
+    const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->alert->rule);
     if (steps)
-        note_shift(v, e, steps);
-    e->acknowledged_ns = !(holds & KAP_MUTED_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
-    e->is_paused |= holds || !s->is_on;
-    e->reached_nobody = !steps && is_wanted && !holds && s->is_on;
-    if (steps && is_wanted && s->is_on && holds == KAP_MUTED_ACKNOWLEDGED)
+        detect_shift_change(v, e, steps);
+    e->acknowledged_ns = !(mutes & KAP_MUTED_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
+    e->is_paused |= mutes || !s->is_on;
+    e->reached_nobody = !steps && is_wanted && !mutes && s->is_on;
+    if (steps && is_wanted && s->is_on && mutes == KAP_MUTED_ACKNOWLEDGED)
         reconcile_acknowledged(v, e, steps);
-    if (!steps || !is_wanted || holds || !s->is_on)
+    if (!steps || !is_wanted || mutes || !s->is_on)
         return false;
-    if (e->is_paused || v->o->level > e->level || next_round_ns(e, steps, s) <= v->now_ns)
+    if (e->is_paused || v->alert->level > e->level || get_next_round_time(e, steps, s) <= v->now_ns)
         begin_round(v, e);
     follow_incident(v, e);
-    if (e->covered_ns && v->now_ns - e->covered_ns < COVERING_NS && e->round == 1) {
-        kap_reconcile_again(v, e->covered_ns + COVERING_NS);
+    if (e->ack_copied_ns && v->now_ns - e->ack_copied_ns < ACK_COPY_WAIT_NS && e->round == 1) {
+        kap_reconcile_again(v, e->ack_copied_ns + ACK_COPY_WAIT_NS);
         return false;
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     take_steps(v, e, steps);
-    kap_reconcile_again(v, next_round_ns(e, steps, s));
+    kap_reconcile_again(v, get_next_round_time(e, steps, s));
     return true;
 }
 
-static struct kap_str schedule_of(const struct kap_handler *h)
+static struct kap_str get_schedule_name(const struct kap_handler *h)
 {
     return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
 }
 
 /* False: an earlier handler than the one at `first` has this schedule. */
-static bool read_handlers(struct kap_reconcile *v, size_t first, struct kap_str schedule, struct sending *ret)
+static bool combine_handler_settings(struct kap_reconcile *v, size_t first, struct kap_str schedule,
+                                     struct handler_settings *ret)
 {
     struct kap_handler *h;
-    *ret = (struct sending){ 0 };
-    for (size_t i = 0; (h = kap_topic_handler_at(v->o->topic, i)); i++) {
-        if (!kap_str_eq(schedule_of(h), schedule))
+    *ret = (struct handler_settings){ 0 };
+    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
+        if (!kap_str_eq(get_schedule_name(h), schedule))
             continue;
         if (i < first)
             return false;
-        const bool is_on = kap_due_is_on(v, h), matches = kap_due_matches(v, h, v->o->previous);
+        const bool is_on = kap_due_check_hours(v, h), matches = kap_due_matches(v, h, v->alert->previous);
         if ((matches && is_on) || !ret->matches)
-            *ret = (struct sending){ matches, is_on || !matches, h->rules.ignores_silences, h->rules.repeat_ns };
+            *ret = (struct handler_settings){ matches, is_on || !matches, h->rules.ignores_silences,
+                                              h->rules.repeat_ns };
     }
     return true;
 }
@@ -428,14 +434,14 @@ static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedul
 {
     const struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
-        if (kap_str_eq(schedule_of(h), kap_sym_str(schedule)))
+        if (kap_str_eq(get_schedule_name(h), kap_sym_str(schedule)))
             return true;
     return false;
 }
 
 void kap_escalation_reconcile(struct kap_reconcile *v)
 {
-    struct kap_active_alert *o = v->o;
+    struct kap_active_alert *o = v->alert;
     const struct kap_handler *h;
     bool notifies = false;
     if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
@@ -443,9 +449,10 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
     for (size_t i = 0; i < o->nescalations; i++) /* it continues if the handler comes back */
         o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
-        const struct kap_str schedule = schedule_of(h);
-        struct sending s;
-        if (schedule.n == 0 || kap_reconcile_latest(v)->no_external || !read_handlers(v, i, schedule, &s))
+        const struct kap_str schedule = get_schedule_name(h);
+        struct handler_settings s;
+        if (schedule.n == 0 || kap_reconcile_get_latest(v)->is_internal_only ||
+            !combine_handler_settings(v, i, schedule, &s))
             continue;
         struct kap_escalation *e = kap_escalation_find(o, schedule);
         if (!e && s.matches)
@@ -459,13 +466,14 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
 /* --- rows of release 0.2.0 --- */
 
 /* When the first contact of the step was notified that no earlier step names; 0: none was. */
-static int64_t converted_start(struct kap_reconcile *v, const struct kap_step_people *step)
+static int64_t find_converted_step_start(struct kap_reconcile *v, const struct kap_step_people *step)
 {
     int64_t start_ns = 0;
     for (size_t k = 0; k < step->n; k++)
         for (size_t c = 0; c < step->v[k].n; c++) {
             const struct kap_handler *h = step->v[k].contacts[c].handler;
-            const struct kap_nflog_entry *r = kap_nflog_find(v->o, h->name, 0) ? kap_due_nflog_entry(v, h) : NULL;
+            const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, 0) ? kap_due_ensure_nflog_entry(v, h)
+                                                                                   : NULL;
             if (r && (!start_ns || r->queued_ns < start_ns))
                 start_ns = r->queued_ns;
         }
@@ -476,18 +484,18 @@ static int64_t converted_start(struct kap_reconcile *v, const struct kap_step_pe
 void kap_escalation_convert(struct kap_reconcile *v)
 {
     const struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(v->o->topic, i)) && v->o->level != KAP_LEVEL_OK; i++) {
-        const struct kap_str schedule = schedule_of(h);
-        const struct kap_steps *steps = schedule.n ? kap_escalation_steps(v->ts, schedule, v->now_ns) : NULL;
-        struct kap_escalation e = { .round = 1, .level = v->o->level, .round_ns = INT64_MAX };
+    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)) && v->alert->level != KAP_LEVEL_OK; i++) {
+        const struct kap_str schedule = get_schedule_name(h);
+        const struct kap_steps *steps = schedule.n ? kap_escalation_get_steps(v->ts, schedule, v->now_ns) : NULL;
+        struct kap_escalation e = { .round = 1, .level = v->alert->level, .round_ns = INT64_MAX };
         int64_t starts_ns[KAP_SCHEDULE_STEPS] = { 0 };
         for (size_t k = 0; steps && k < steps->n; k++) {
-            starts_ns[k] = converted_start(v, &steps->v[k]);
+            starts_ns[k] = find_converted_step_start(v, &steps->v[k]);
             e.round_ns = starts_ns[k] ? KAP_MIN(e.round_ns, starts_ns[k]) : e.round_ns;
             e.step = starts_ns[k] ? (uint8_t)k : e.step;
         }
-        struct kap_escalation *to = e.round_ns < INT64_MAX && !kap_escalation_find(v->o, schedule)
-                                        ? kap_escalation_add(v->o, kap_sym(schedule))
+        struct kap_escalation *to = e.round_ns < INT64_MAX && !kap_escalation_find(v->alert, schedule)
+                                        ? kap_escalation_add(v->alert, kap_sym(schedule))
                                         : NULL;
         if (!to)
             continue;

@@ -27,7 +27,7 @@ void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o
     for (size_t i = o->nsources; i-- > 0;) {
         struct kap_alert_source *s = &o->sources[i];
         if (s->level == KAP_LEVEL_OK ? !kap_alert_source_is_resolved(s, wall_ns)
-                                     : ev->published && ev->level == KAP_LEVEL_OK)
+                                     : ev->publish_count && ev->level == KAP_LEVEL_OK)
             kap_alert_source_drop(ts, o, s);
     }
 }
@@ -36,7 +36,7 @@ void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o
 static struct kap_event *rebuild_event(struct kap_topics *ts, const struct kap_active_alert *o,
                                        const struct kap_alert_source *s)
 {
-    struct kap_event *ev = kap_row_event(o, kap_state_event(ts, o->topic, o->state));
+    struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
     struct kap_alert_rule rule = { .task = ev->name, .node = KAP_STR(KAP_POSTED_RUN), .run = KAP_STR(KAP_POSTED_RUN) };
     ev->from_labels = kap_alert_source_is_of_task(s);
     if (ev->from_labels)
@@ -59,23 +59,23 @@ void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_aler
         if (o->sources[i].level == o->level && (!s || kap_alert_source_is_of_task(&o->sources[i])))
             s = &o->sources[i];
     assert(s && o->level != KAP_LEVEL_OK);
-    struct kap_event *ev = s->event ? kap_alert_source_event(ts, o, s) : rebuild_event(ts, o, s);
+    struct kap_event *ev = s->event ? kap_alert_source_decode_event(ts, o, s) : rebuild_event(ts, o, s);
     kap_alert_source_forget_event(s);
-    s->is_latest = kap_alert_source_is_of_task(s);
-    (void)kap_state_replace(ts, o->topic, o->state, ev, o->state->sent, now_ns);
-    kap_row_set_rule(ts, o, kap_alert_table_rule_of(o->topic, ev));
+    s->has_latest_event = kap_alert_source_is_of_task(s);
+    (void)kap_state_replace(ts, o->topic, o->state, ev, o->state->sent_level, now_ns);
+    kap_row_set_rule(ts, o, kap_alert_table_get_rule(o->topic, ev));
     kap_inhibitions_index_row(ts, o, ev);
     kap_event_unref(ev);
 }
 
 /* --- for a rule that starts --- */
 
-static bool has_name(struct kap_str id, struct kap_str name)
+static bool has_alertname(struct kap_str id, struct kap_str name)
 {
     return kap_str_has_prefix(id, name) && (id.n == name.n || id.p[name.n] == '{');
 }
 
-static bool has_source_of(const struct kap_active_alert *o, struct kap_str task)
+static bool has_source_of_task(const struct kap_active_alert *o, struct kap_str task)
 {
     for (size_t i = 0; i < o->nsources; i++)
         if (kap_alert_source_is_of_task(&o->sources[i]) && kap_str_eq(kap_rule_read(o->sources[i].rule).task, task))
@@ -96,14 +96,15 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
     size_t n = 0, cap = 0;
     kap_lock(&ts->lock);
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {
-        if (o->level == KAP_LEVEL_OK || o->is_published || !has_name(kap_state_id(o->state), name))
+        if (o->level == KAP_LEVEL_OK || o->is_published || !has_alertname(kap_state_id(o->state), name))
             continue;
         KAP_GROW(v, cap, n + 1);
-        v[n++] = (struct open_alert){ kap_row_event(o, kap_row_shown_bytes(ts, o)), has_source_of(o, task) };
+        v[n++] = (struct open_alert){ kap_row_decode_event(o, kap_row_get_representative(ts, o)),
+                                      has_source_of_task(o, task) };
     }
     kap_unlock(&ts->lock);
     for (size_t i = 0; i < n; i++) {
-        if (kap_event_has_labels(v[i].ev) && !v[i].ev->replayed)
+        if (kap_event_has_labels(v[i].ev) && !v[i].ev->is_replayed)
             fn(ctx, v[i].ev, v[i].is_own);
         kap_event_unref(v[i].ev);
     }

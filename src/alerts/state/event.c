@@ -34,7 +34,7 @@ bool kap_level_parse(struct kap_str s, enum kap_level *ret)
 
 struct kap_event *kap_event_new(void)
 {
-    struct kap_arena *arena = event_pool_take();
+    struct kap_arena *arena = event_pool_get();
     struct kap_event *ev = kap_arena_raw(arena, sizeof *ev);
     *ev = (struct kap_event){ .arena = arena, .tags = kap_tags_ref(kap_tags_empty) };
     atomic_init(&ev->refs, 1);
@@ -58,7 +58,7 @@ void kap_event_unref(struct kap_event *ev)
             kap_row_free(ev->rows[i]);
         kap_tags_unref(ev->tags);
     }
-    event_pool_give(ev);
+    event_pool_put(ev);
 }
 
 struct kap_event kap_event_borrow(const struct kap_event *ev)
@@ -78,7 +78,7 @@ struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic)
     atomic_init(&d->refs, 1);
     d->arena = arena;
     d->topic = kap_arena_str(d->arena, topic);
-    d->packed = KAP_STR("");
+    d->encoded = KAP_STR("");
     memcpy(d->key, ev->key, sizeof d->key);
     d->origin = kap_event_ref(ev->origin ? ev->origin : ev);
     return d;
@@ -102,9 +102,9 @@ void kap_event_data_json(const struct kap_event *ev, struct kap_json *j)
     add_data(ev, j->out);
 }
 
-struct kap_str kap_event_details(const struct kap_event *ev, struct kap_arena *arena)
+struct kap_str kap_event_get_details(const struct kap_event *ev, struct kap_arena *arena)
 {
-    if (!ev->whole_details)
+    if (!ev->has_default_details)
         return ev->details;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_details_write(ev, false, &text);
@@ -120,7 +120,7 @@ void kap_event_json(const struct kap_event *ev, struct kap_json *j)
     kap_buf_add(out, KAP_STR(",\"message\":"));
     kap_json_escape(out, ev->message, true);
     kap_buf_add(out, KAP_STR(",\"details\":"));
-    if (ev->whole_details) {
+    if (ev->has_default_details) {
         kap_buf_addc(out, '"');
         kap_details_write(ev, true, out);
         kap_buf_addc(out, '"');
@@ -145,13 +145,13 @@ void kap_event_json(const struct kap_event *ev, struct kap_json *j)
 /* Version 1 had no whole details. Version 3 equals 2, but marks events with `quiet`, so that older programs do not
  * process them as normal events. Versions 4 and 5 are 2 and 3 with `from_labels`. */
 enum { EVENT_VERSION = 2, EVENT_VERSION_QUIET = 3, EVENT_VERSION_LABELS = 4, EVENT_VERSION_MAX = 5 };
-#define EVENT_SERIES 16384 /* events with more series are rejected when reading */
+#define EVENT_SERIES_MAX 16384 /* events with more series are rejected when reading */
 
-enum { FLAG_RECOVERABLE = 1, FLAG_NO_EXTERNAL = 2, FLAG_REPLAYED = 4, FLAG_WHOLE_DETAILS = 8, PUBLISHED_SHIFT = 4 };
+enum { FLAG_RECOVERABLE = 1, FLAG_INTERNAL_ONLY = 2, FLAG_REPLAYED = 4, FLAG_DEFAULT_DETAILS = 8, PUBLISHED_SHIFT = 4 };
 
-/* Space for an event is reserved once. The written data must not be longer than the result of bytes_of(). */
+/* Space for an event is reserved once. The written data must not be longer than the result of max_event_bytes(). */
 
-static size_t bytes_of_tags(const struct kap_tags *t)
+static size_t max_tags_bytes(const struct kap_tags *t)
 {
     size_t n = KAP_U64_BYTES;
     for (uint32_t i = 0; i < t->n; i++)
@@ -159,13 +159,13 @@ static size_t bytes_of_tags(const struct kap_tags *t)
     return n;
 }
 
-static size_t bytes_of_row(const struct kap_row *r)
+static size_t max_row_bytes(const struct kap_row *r)
 {
-    size_t n = 3 * KAP_U64_BYTES + kap_sym_str(r->name).n + bytes_of_tags(r->tags);
+    size_t n = 3 * KAP_U64_BYTES + kap_sym_str(r->name).n + max_tags_bytes(r->tags);
     for (size_t i = 0; i < r->ncolumns; i++)
         n += KAP_U64_BYTES + r->columns[i].n;
     for (size_t i = 0; i < r->nvalues * r->ncolumns; i++)
-        n += kap_value_room(&r->values[i]);
+        n += kap_value_max_bytes(&r->values[i]);
     return n;
 }
 
@@ -189,15 +189,15 @@ static char *put_row(char *to, const struct kap_row *r)
     return to;
 }
 
-static size_t bytes_of(const struct kap_event *ev, const struct kap_str *strings, size_t nstrings)
+static size_t max_event_bytes(const struct kap_event *ev, const struct kap_str *strings, size_t nstrings)
 {
-    size_t n = 16 + 8 * KAP_U64_BYTES + bytes_of_tags(ev->tags);
+    size_t n = 16 + 8 * KAP_U64_BYTES + max_tags_bytes(ev->tags);
     for (size_t i = 0; i < nstrings; i++)
         n += KAP_U64_BYTES + strings[i].n;
     for (size_t i = 0; i < ev->nfields; i++)
-        n += KAP_U64_BYTES + kap_sym_str(ev->fields[i].key).n + kap_value_room(&ev->fields[i].v);
+        n += KAP_U64_BYTES + kap_sym_str(ev->fields[i].key).n + kap_value_max_bytes(&ev->fields[i].v);
     for (size_t i = 0; i < ev->nrows; i++)
-        n += bytes_of_row(ev->rows[i]);
+        n += max_row_bytes(ev->rows[i]);
     return n;
 }
 
@@ -207,10 +207,10 @@ void kap_event_encode(const struct kap_event *ev, struct kap_buf *out)
                                        ev->message,  ev->details,    ev->name,     ev->group, ev->category,
                                        ev->hostname, ev->cluster_id, ev->server_id };
     const size_t nserver = 3, nhead = KAP_COUNT(strings) - nserver;
-    char *to = kap_buf_reserve(out, bytes_of(ev, strings, KAP_COUNT(strings)));
+    char *to = kap_buf_reserve(out, max_event_bytes(ev, strings, KAP_COUNT(strings)));
     if (!to)
         return;
-    *to++ = (char)((ev->from_labels ? EVENT_VERSION_LABELS : EVENT_VERSION) + ev->quiet);
+    *to++ = (char)((ev->from_labels ? EVENT_VERSION_LABELS : EVENT_VERSION) + ev->is_quiet);
     for (size_t i = 0; i < nhead; i++)
         to = kap_put_str(to, strings[i]);
     to = kap_put_i64(to, ev->time_ns);
@@ -219,10 +219,10 @@ void kap_event_encode(const struct kap_event *ev, struct kap_buf *out)
     to = kap_put_u64(to, ev->sequence);
     *to++ = (char)ev->level;
     *to++ = (char)ev->previous;
-    *to++ = (char)((ev->recoverable ? FLAG_RECOVERABLE : 0) | (ev->no_external ? FLAG_NO_EXTERNAL : 0) |
-                   (ev->replayed ? FLAG_REPLAYED : 0) | (ev->whole_details ? FLAG_WHOLE_DETAILS : 0) |
-                   KAP_MIN(ev->published, KAP_PUBLISHED_MAX) << PUBLISHED_SHIFT);
-    for (size_t i = 0; i < nserver && ev->whole_details; i++)
+    *to++ = (char)((ev->recoverable ? FLAG_RECOVERABLE : 0) | (ev->is_internal_only ? FLAG_INTERNAL_ONLY : 0) |
+                   (ev->is_replayed ? FLAG_REPLAYED : 0) | (ev->has_default_details ? FLAG_DEFAULT_DETAILS : 0) |
+                   KAP_MIN(ev->publish_count, KAP_PUBLISHED_MAX) << PUBLISHED_SHIFT);
+    for (size_t i = 0; i < nserver && ev->has_default_details; i++)
         to = kap_put_str(to, strings[nhead + i]);
     to = put_tags(to, ev->tags);
     to = kap_put_u64(to, ev->nfields);
@@ -301,12 +301,12 @@ static void get_head(struct kap_reader *r, struct kap_event *ev)
     ev->previous = get_level(r);
     const uint8_t flags = kap_get_byte(r, "flags");
     ev->recoverable = flags & FLAG_RECOVERABLE;
-    ev->no_external = flags & FLAG_NO_EXTERNAL;
-    ev->replayed = flags & FLAG_REPLAYED;
-    ev->published = flags >> PUBLISHED_SHIFT;
-    ev->whole_details = flags & FLAG_WHOLE_DETAILS;
+    ev->is_internal_only = flags & FLAG_INTERNAL_ONLY;
+    ev->is_replayed = flags & FLAG_REPLAYED;
+    ev->publish_count = flags >> PUBLISHED_SHIFT;
+    ev->has_default_details = flags & FLAG_DEFAULT_DETAILS;
     struct kap_str *const server[] = { &ev->hostname, &ev->cluster_id, &ev->server_id };
-    for (size_t i = 0; i < KAP_COUNT(server) && ev->whole_details; i++)
+    for (size_t i = 0; i < KAP_COUNT(server) && ev->has_default_details; i++)
         *server[i] = kap_get_str(r, ev->arena, "text");
 }
 
@@ -321,7 +321,7 @@ static void get_body(struct kap_reader *r, struct kap_event *ev)
         ev->fields[ev->nfields].v = kap_get_value(r, ev->arena);
     }
     const size_t nrows = kap_get_count(r, "series");
-    if (nrows > EVENT_SERIES)
+    if (nrows > EVENT_SERIES_MAX)
         kap_reader_fail(r, "number of series");
     if (r->bad)
         return;
@@ -337,7 +337,7 @@ enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, st
     if (!r.bad && (version == 0 || version > EVENT_VERSION_MAX))
         return kap_fail(err, KAP_EINVAL, "event: version %u is not known", version);
     struct kap_event *ev = kap_event_new();
-    ev->quiet = version == EVENT_VERSION_QUIET || version == EVENT_VERSION_LABELS + 1;
+    ev->is_quiet = version == EVENT_VERSION_QUIET || version == EVENT_VERSION_LABELS + 1;
     ev->from_labels = version >= EVENT_VERSION_LABELS;
     get_head(&r, ev);
     get_body(&r, ev);
@@ -351,7 +351,7 @@ enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, st
     return KAP_OK;
 }
 
-bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret)
+bool kap_encoded_event_get_topic(struct kap_str data, struct kap_str *ret)
 {
     struct kap_reader r = { .in = data };
     const uint8_t version = kap_get_byte(&r, "version");
@@ -359,7 +359,7 @@ bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret)
     return !r.bad && version != 0 && version <= EVENT_VERSION_MAX;
 }
 
-bool kap_event_packed_run(struct kap_str data, struct kap_str *ret)
+bool kap_encoded_event_get_run(struct kap_str data, struct kap_str *ret)
 {
     struct kap_reader r = { .in = data };
     const uint8_t version = kap_get_byte(&r, "version");
@@ -379,12 +379,12 @@ static uint64_t get_up_to_sequence(struct kap_reader *r)
     return kap_get_u64(r, "sequence");
 }
 
-uint64_t kap_event_packed_sequence(struct kap_str data)
+uint64_t kap_encoded_event_get_sequence(struct kap_str data)
 {
     return get_up_to_sequence(&(struct kap_reader){ .in = data });
 }
 
-void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous)
+void kap_encoded_event_set_previous(char *data, size_t n, enum kap_level previous)
 {
     struct kap_reader r = { .in = kap_strn(data, n) };
     (void)get_up_to_sequence(&r);
@@ -393,7 +393,7 @@ void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous
         data[n - r.in.n] = (char)previous;
 }
 
-void kap_event_source(const struct kap_event *ev, uint64_t ret[2])
+void kap_event_hash_source(const struct kap_event *ev, uint64_t ret[2])
 {
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id, ev->name };
     const uint64_t tags = ev->tags ? ev->tags->hash : 0;
@@ -408,7 +408,7 @@ void kap_event_source(const struct kap_event *ev, uint64_t ret[2])
     ret[1] = kap_str_hash(kap_strn(b.p + 1, b.n - 1));
 }
 
-void kap_event_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN + 1])
+void kap_event_format_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN + 1])
 {
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -421,12 +421,12 @@ void kap_event_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN + 1])
 }
 
 /* Alerts of Kapacitor 1.5 have neither a task nor a group. */
-static bool is_or_unknown(struct kap_str text, struct kap_str expected)
+static bool is_equal_or_empty(struct kap_str text, struct kap_str expected)
 {
     return text.n == 0 || kap_str_eq(text, expected);
 }
 
-bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_lookup *who)
+bool kap_encoded_event_is_of_group(struct kap_str data, const struct kap_alert_lookup *who)
 {
     enum { TASK = 1, GROUP = 8, TEXTS };
     struct kap_str texts[TEXTS];
@@ -434,6 +434,6 @@ bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_lookup *
     const uint8_t version = kap_get_byte(&r, "version");
     for (int i = 0; i < TEXTS; i++)
         texts[i] = kap_get_bytes(&r, "text");
-    return !r.bad && version != 0 && version <= EVENT_VERSION_MAX && is_or_unknown(texts[TASK], who->task) &&
-           is_or_unknown(texts[GROUP], who->group);
+    return !r.bad && version != 0 && version <= EVENT_VERSION_MAX && is_equal_or_empty(texts[TASK], who->task) &&
+           is_equal_or_empty(texts[GROUP], who->group);
 }

@@ -21,10 +21,11 @@ struct kap_event_state {
     int64_t time_ns;
     int64_t duration_ns;
     struct kap_str message, details; /* "" if the caller gave no arena for copies */
-    /* Only from kap_topics_restore(): */
+    /* Only from kap_topics_restore_group(): */
     bool is_of_run;    /* the run that asks has raised it */
     int64_t raised_ns; /* its kap_event.sequence */
-    uint16_t end;      /* the low bits of kap_topics_ends() after the table has last ended an alert of this ID */
+    uint16_t
+        end_count; /* the low bits of kap_topics_get_end_counter() after the table has last ended an alert of this ID */
 };
 
 /* What an alert node looks up when a group receives the first message of an event ID. */
@@ -37,7 +38,7 @@ struct kap_alert_lookup {
 struct kap_event {
     _Atomic uint32_t refs;
     struct kap_event *next;   /* in a list that passes events to another thread */
-    uint64_t source[2];       /* see kap_event_source(); zero: not computed yet */
+    uint64_t source[2];       /* see kap_event_hash_source(); zero: not computed yet */
     uint64_t key[2];          /* in src/protocol/replicated_log, set by the thread that runs it; zero before */
     struct kap_event *origin; /* of a published event: the event that its strings are borrowed from; else NULL */
     struct kap_str topic;
@@ -56,24 +57,24 @@ struct kap_event {
     bool is_of_entry;
     bool is_of_leader; /* no other member makes this event. It is not in the binary form either */
     /* content */
-    enum kap_level previous; /* of the latest notification; */
-    enum kap_level before;   /* of the topic, set there */
+    enum kap_level previous;     /* of the latest notification; */
+    enum kap_level level_before; /* of the topic, set there */
     struct kap_str message;
-    struct kap_str details; /* read them with kap_event_details() */
-    bool whole_details;     /* they are the whole event as JSON in HTML, and are not generated yet */
+    struct kap_str details;   /* read them with kap_event_get_details() */
+    bool has_default_details; /* they are the whole event as JSON in HTML, and are not generated yet */
     int64_t duration_ns;
     bool recoverable;
-    bool replayed; /* of a replay: ignored if the topic has a newer state */
+    bool is_replayed; /* of a replay: ignored if the topic has a newer state */
     /* Its tags are those of its group, and the level of the group depends on no other data. Since the previous event no
      * change of the level was suppressed by flapping. */
-    bool tells_changes;
-    bool no_external; /* update state, run only publish and aggregate */
-    bool quiet;       /* a recovery without notification: update state, run only publish, which passes the flag on */
+    bool reports_all_changes;
+    bool is_internal_only; /* update state, run only publish and aggregate */
+    bool is_quiet;    /* a recovery without notification: update state, run only publish, which passes the flag on */
     bool from_labels; /* of alert().fromLabels() */
     bool is_forced;   /* an end that the alert table has made, and not the node. Not in the binary form */
     /* The number of topics that it was published through. `previous` is the level of the last one if this topic has no
      * state of the ID yet. */
-    uint8_t published;
+    uint8_t publish_count;
     /* data for templates and handlers */
     struct kap_str name, group, category;
     struct kap_str hostname, cluster_id, server_id; /* of the member that raised it; with whole_details only */
@@ -85,7 +86,7 @@ struct kap_event {
     /* While it is sent to a handler with `group`, `title` or `text` (alerts/notify/group_data.h); else NULL. */
     const struct kap_group_data *group_data;
     struct kap_arena *arena; /* owns everything, including the event itself */
-    struct kap_str packed;   /* its binary form, while a caller holds that; else empty */
+    struct kap_str encoded;  /* its binary form, while a caller holds that; else empty */
 };
 
 /* Node and run of alerts that another program has posted (POST /api/v2/alerts), and their topic unless they name
@@ -118,7 +119,7 @@ struct kap_event *kap_event_new(void); /* with one reference and an arena, all e
 struct kap_event *kap_event_ref(struct kap_event *ev);
 void kap_event_unref(struct kap_event *ev); /* NULL is fine */
 /* Prefetches an event that will be read soon: see base/prefetch.h. */
-void kap_event_expect(const struct kap_event *ev);
+void kap_event_prefetch(const struct kap_event *ev);
 /* Freed events are kept for reuse. Releases the memory of those that were not reused since the last call. */
 void kap_events_trim(void);
 /* A shallow copy for handlers, which may modify it. All data are borrowed. It must not be referenced with
@@ -127,14 +128,14 @@ struct kap_event kap_event_borrow(const struct kap_event *ev);
 /* The same event on another topic, without a copy of its data. Owned. */
 struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic);
 /* The result is in the event or in the arena. */
-struct kap_str kap_event_details(const struct kap_event *ev, struct kap_arena *arena);
+struct kap_str kap_event_get_details(const struct kap_event *ev, struct kap_arena *arena);
 /* An end that the alert table raises has the source of its group, with this bit of the second half inverted. */
-enum { KAP_EVENT_END_OF = 1 };
+enum { KAP_EVENT_FORCED_END_BIT = 1 };
 /* Identifies the source of an event, equally on all members: the series, the run of the node and the event ID. */
-void kap_event_source(const struct kap_event *ev, uint64_t ret[2]);
+void kap_event_hash_source(const struct kap_event *ev, uint64_t ret[2]);
 /* Identifies the event, equally on all members, by 32 hexadecimal digits: for idempotency keys. */
 enum { KAP_EVENT_KEY_LEN = 32 };
-void kap_event_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN + 1]);
+void kap_event_format_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN + 1]);
 /* The JSON that handlers send: id, message, details, time, duration, level, data, previousLevel, recoverable. NaN and
  * infinite values in the data, which JSON cannot represent, are null. */
 void kap_event_json(const struct kap_event *ev, struct kap_json *j);
@@ -146,11 +147,11 @@ void kap_event_encode(const struct kap_event *ev, struct kap_buf *out);
 enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, struct kap_error *err);
 /* Read single values of the binary form: the topic, and the run of the task that raised it. Borrowed from
  * the data. */
-bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret);
-bool kap_event_packed_run(struct kap_str data, struct kap_str *ret);
-uint64_t kap_event_packed_sequence(struct kap_str data);                           /* 0: it cannot be read */
-void kap_event_packed_set_previous(char *data, size_t n, enum kap_level previous); /* Damaged data is not changed. */
+bool kap_encoded_event_get_topic(struct kap_str data, struct kap_str *ret);
+bool kap_encoded_event_get_run(struct kap_str data, struct kap_str *ret);
+uint64_t kap_encoded_event_get_sequence(struct kap_str data);                       /* 0: it cannot be read */
+void kap_encoded_event_set_previous(char *data, size_t n, enum kap_level previous); /* Damaged data is not changed. */
 /* Whether it was raised by an alert node of that task, for that group. */
-bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_lookup *who);
+bool kap_encoded_event_is_of_group(struct kap_str data, const struct kap_alert_lookup *who);
 
 #endif

@@ -6,20 +6,20 @@
 
 /* Events are passed between threads in packs. Each thread has one pack in use and one full pack. */
 enum {
-    PACK = 16,
-    PACKS = 256,
+    BATCH_EVENTS = 16,
+    POOL_BATCHES_MAX = 256,
     EVENT_BYTES = 1536, /* enough for an event with a few tags and fields */
-    LARGEST_BYTES = 8192,
+    REUSED_BYTES_MAX = 8192,
     LINE_BYTES = 64,
-    USUAL_BYTES = 960 /* of these, in typical use */
+    PREFETCH_BYTES = 960 /* of these, in typical use */
 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-static const bool pooled = false; /* so that sanitizers detect use after free */
+static const bool is_pool_enabled = false; /* so that sanitizers detect use after free */
 #else
-static const bool pooled = true;
+static const bool is_pool_enabled = true;
 #endif
 
-struct pack {
+struct batch {
     struct kap_event *first; /* linked by `next` */
     size_t n;
 };
@@ -31,13 +31,13 @@ static struct {
 } pool = { .lock = KAP_MUTEX("state/event_pool") };
 
 static _Thread_local struct {
-    struct pack open, full;
+    struct batch open, full;
     bool is_known; /* to the thread-specific key, which returns the events when the thread ends */
-} own;
+} cache;
 static pthread_key_t key;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-static void free_pack(struct kap_event *first)
+static void free_batch(struct kap_event *first)
 {
     for (struct kap_event *ev = first, *next; ev; ev = next) {
         next = ev->next;
@@ -45,25 +45,25 @@ static void free_pack(struct kap_event *first)
     }
 }
 
-static void free_own(void *arg)
+static void free_cache(void *arg)
 {
-    free_pack(own.open.first);
-    free_pack(own.full.first);
-    own.open = own.full = (struct pack){ 0 };
+    free_batch(cache.open.first);
+    free_batch(cache.full.first);
+    cache.open = cache.full = (struct batch){ 0 };
 }
 
 static void make_key(void)
 {
-    pthread_key_create(&key, free_own);
+    pthread_key_create(&key, free_cache);
 }
 
-static void be_known(void)
+static void register_thread(void)
 {
     pthread_once(&once, make_key);
-    own.is_known = pthread_setspecific(key, &own) == 0;
+    cache.is_known = pthread_setspecific(key, &cache) == 0;
 }
 
-static struct pack take_pack(void)
+static struct batch take_batch(void)
 {
     kap_lock(&pool.lock);
     struct kap_event *first = pool.first;
@@ -73,72 +73,72 @@ static struct pack take_pack(void)
         pool.fewest = KAP_MIN(pool.fewest, pool.n);
     }
     kap_unlock(&pool.lock);
-    return (struct pack){ first, first ? PACK : 0 };
+    return (struct batch){ first, first ? BATCH_EVENTS : 0 };
 }
 
-static void give_pack(struct pack p)
+static void return_batch(struct batch p)
 {
     kap_lock(&pool.lock);
-    const bool has_room = pool.n < PACKS;
-    if (has_room) {
+    const bool has_space = pool.n < POOL_BATCHES_MAX;
+    if (has_space) {
         p.first->origin = pool.first;
         pool.first = p.first;
         pool.n++;
     }
     kap_unlock(&pool.lock);
-    if (!has_room)
-        free_pack(p.first);
+    if (!has_space)
+        free_batch(p.first);
 }
 
-void kap_event_expect(const struct kap_event *ev)
+void kap_event_prefetch(const struct kap_event *ev)
 {
-    for (size_t i = 0; i < USUAL_BYTES; i += LINE_BYTES)
+    for (size_t i = 0; i < PREFETCH_BYTES; i += LINE_BYTES)
         kap_prefetch((const char *)ev + i);
 }
 
-static void expect_change(const struct kap_event *ev)
+static void prefetch_for_reuse(const struct kap_event *ev)
 {
-    for (size_t i = 0; i < USUAL_BYTES; i += LINE_BYTES)
+    for (size_t i = 0; i < PREFETCH_BYTES; i += LINE_BYTES)
         kap_prefetch_for_write((const char *)ev + i);
 }
 
-struct kap_arena *event_pool_take(void)
+struct kap_arena *event_pool_get(void)
 {
-    if (own.open.n == 0) {
-        if (!own.is_known)
-            be_known();
-        own.open = own.full.n ? own.full : take_pack();
-        own.full = (struct pack){ 0 };
+    if (cache.open.n == 0) {
+        if (!cache.is_known)
+            register_thread();
+        cache.open = cache.full.n ? cache.full : take_batch();
+        cache.full = (struct batch){ 0 };
     }
-    const struct kap_event *ev = own.open.first;
+    const struct kap_event *ev = cache.open.first;
     if (!ev)
         return kap_arena_new_for(EVENT_BYTES);
     struct kap_arena *arena = ev->arena;
-    own.open.first = ev->next;
-    own.open.n--;
+    cache.open.first = ev->next;
+    cache.open.n--;
     if (ev->next)
-        expect_change(ev->next);
+        prefetch_for_reuse(ev->next);
     kap_arena_reset(arena); /* this frees the event as well */
     return arena;
 }
 
-void event_pool_give(struct kap_event *ev)
+void event_pool_put(struct kap_event *ev)
 {
-    if (!own.is_known)
-        be_known();
-    if (!pooled || !own.is_known || kap_arena_bytes(ev->arena) > LARGEST_BYTES) {
+    if (!cache.is_known)
+        register_thread();
+    if (!is_pool_enabled || !cache.is_known || kap_arena_bytes(ev->arena) > REUSED_BYTES_MAX) {
         kap_arena_free(ev->arena);
         return;
     }
-    if (own.open.n == PACK) {
-        if (own.full.n)
-            give_pack(own.full);
-        own.full = own.open;
-        own.open = (struct pack){ 0 };
+    if (cache.open.n == BATCH_EVENTS) {
+        if (cache.full.n)
+            return_batch(cache.full);
+        cache.full = cache.open;
+        cache.open = (struct batch){ 0 };
     }
-    ev->next = own.open.first;
-    own.open.first = ev;
-    own.open.n++;
+    ev->next = cache.open.first;
+    cache.open.first = ev;
+    cache.open.n++;
 }
 
 void kap_events_trim(void)
@@ -156,6 +156,6 @@ void kap_events_trim(void)
     kap_unlock(&pool.lock);
     for (struct kap_event *next; surplus; surplus = next) {
         next = surplus->origin;
-        free_pack(surplus);
+        free_batch(surplus);
     }
 }

@@ -6,8 +6,8 @@
 #include "alerts/state/event.h"
 
 /* An arena for a new event, possibly a reused one; owned. */
-struct kap_arena *event_pool_take(void);
+struct kap_arena *event_pool_get(void);
 /* Returns an event without references to the pool. */
-void event_pool_give(struct kap_event *ev);
+void event_pool_put(struct kap_event *ev);
 
 #endif

@@ -16,7 +16,7 @@ struct term {
 
 struct kap_alert_filter {
     struct kap_arena *arena;
-    struct term terms[KAP_FILTER_WORDS];
+    struct term terms[KAP_FILTER_TERMS_MAX];
     size_t n;
 };
 
@@ -67,7 +67,7 @@ static bool next_term(struct kap_str *rest, struct kap_arena *arena, struct kap_
     return i > 0;
 }
 
-static enum subject subject_of(struct kap_str key)
+static enum subject parse_subject(struct kap_str key)
 {
     static const char *const names[] = { [TASK] = "task", [TOPIC] = "topic", [LEVEL] = "level", [EVENT] = "event" };
     for (enum subject s = TASK; s <= EVENT; s++)
@@ -77,28 +77,28 @@ static enum subject subject_of(struct kap_str key)
 }
 
 /* tag=a, tag!=a, tag=~a, tag!~a; with quotes before the operator it is a text to search for. */
-static enum kap_status read_term(struct term *w, struct kap_str text, size_t quoted_at, struct kap_error *err)
+static enum kap_status parse_term(struct term *term, struct kap_str text, size_t quoted_at, struct kap_error *err)
 {
     bool is_regex;
-    if (!kap_matcher_split(text, quoted_at, &w->matcher, &is_regex)) {
-        char *small = (char *)(uintptr_t)text.p; /* the term's own copy */
+    if (!kap_matcher_split(text, quoted_at, &term->matcher, &is_regex)) {
+        char *lowered = (char *)(uintptr_t)text.p; /* the term's own copy */
         for (size_t i = 0; i < text.n; i++)
-            small[i] = lower(small[i]);
-        *w = (struct term){ .subject = ANY, .matcher.value = text };
+            lowered[i] = lower(lowered[i]);
+        *term = (struct term){ .subject = ANY, .matcher.value = text };
         return KAP_OK;
     }
-    const struct kap_str key = w->matcher.name;
-    w->matcher.is_loose = true;
-    w->subject = subject_of(key);
+    const struct kap_str key = term->matcher.name;
+    term->matcher.is_loose = true;
+    term->subject = parse_subject(key);
     enum kap_level level;
-    if (w->subject == LEVEL && !is_regex && kap_level_parse(w->matcher.value, &level))
-        w->matcher.value = kap_str(kap_level_name(level));
-    if (w->subject == TAG)
-        w->tag = kap_sym_find(key); /* NULL: no such tag exists */
-    if (w->subject == TAG && !w->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
-        w->tag = kap_sym_find(kap_strn(key.p + 4, key.n - 4));
-    if (is_regex && kap_matcher_compile(&w->matcher, err) != KAP_OK)
-        return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(w->matcher.value));
+    if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
+        term->matcher.value = kap_str(kap_level_name(level));
+    if (term->subject == TAG)
+        term->tag = kap_sym_find(key); /* NULL: no such tag exists */
+    if (term->subject == TAG && !term->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
+        term->tag = kap_sym_find(kap_strn(key.p + 4, key.n - 4));
+    if (is_regex && kap_matcher_compile(&term->matcher, err) != KAP_OK)
+        return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(term->matcher.value));
     return KAP_OK;
 }
 
@@ -110,10 +110,10 @@ enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filte
     enum kap_status st = KAP_OK;
     f->arena = kap_arena_new();
     while (st == KAP_OK && next_term(&text, f->arena, &term, &quoted_at)) {
-        if (f->n == KAP_FILTER_WORDS)
-            st = kap_fail(err, KAP_ELIMIT, "filter: at most %d terms", KAP_FILTER_WORDS);
+        if (f->n == KAP_FILTER_TERMS_MAX)
+            st = kap_fail(err, KAP_ELIMIT, "filter: at most %d terms", KAP_FILTER_TERMS_MAX);
         else
-            st = read_term(&f->terms[f->n++], term, quoted_at, err);
+            st = parse_term(&f->terms[f->n++], term, quoted_at, err);
     }
     if (st == KAP_OK)
         *ret = f;
@@ -134,7 +134,7 @@ void kap_alert_filter_free(struct kap_alert_filter *f)
 
 /* --- matching --- */
 
-static bool is_anywhere(struct kap_str text, const struct kap_listed_alert *a)
+static bool alert_contains(struct kap_str text, const struct kap_listed_alert *a)
 {
     if (contains(a->id, text) || contains(a->message, text) || contains(a->task, text))
         return true;
@@ -145,52 +145,53 @@ static bool is_anywhere(struct kap_str text, const struct kap_listed_alert *a)
 }
 
 /* One of the topics must be equal, or all must differ. */
-static bool topics_fit(const struct kap_matcher *m, const struct kap_listed_alert *a)
+static bool topics_match(const struct kap_matcher *m, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < a->ntopics; i++)
-        if (kap_matcher_fits(m, kap_sym_str(a->topics[i])) == m->is_equal)
+        if (kap_matcher_matches_value(m, kap_sym_str(a->topics[i])) == m->is_equal)
             return m->is_equal;
     return !m->is_equal;
 }
 
-static bool holds(const struct term *w, const struct kap_listed_alert *a)
+static bool term_matches(const struct term *term, const struct kap_listed_alert *a)
 {
-    const struct kap_matcher *m = &w->matcher;
-    switch (w->subject) {
-    case ANY: return is_anywhere(m->value, a);
-    case TASK: return kap_matcher_fits(m, a->task);
-    case EVENT: return kap_matcher_fits(m, a->id);
-    case LEVEL: return kap_matcher_fits(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
-    case TOPIC: return topics_fit(m, a);
+    const struct kap_matcher *m = &term->matcher;
+    switch (term->subject) {
+    case ANY: return alert_contains(m->value, a);
+    case TASK: return kap_matcher_matches_value(m, a->task);
+    case EVENT: return kap_matcher_matches_value(m, a->id);
+    case LEVEL: return kap_matcher_matches_value(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
+    case TOPIC: return topics_match(m, a);
     case TAG: break;
     }
-    const struct kap_str *tag = w->tag ? kap_tags_get(a->tags, w->tag) : NULL;
-    return kap_matcher_fits(m, tag ? *tag : kap_str_is(m->name, "alertname") ? a->task : KAP_STR(""));
+    const struct kap_str *tag = term->tag ? kap_tags_get(a->tags, term->tag) : NULL;
+    return kap_matcher_matches_value(m, tag ? *tag : kap_str_is(m->name, "alertname") ? a->task : KAP_STR(""));
 }
 
-bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
+bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < f->n; i++)
-        if (!holds(&f->terms[i], a))
+        if (!term_matches(&f->terms[i], a))
             return false;
     return true;
 }
 
 /* --- as the matchers of a silence --- */
 
-bool kap_alert_filter_fits_untagged(const struct kap_alert_filter *f)
+bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f)
 {
     for (size_t i = 0; i < f->n; i++) {
         const struct kap_matcher *m = &f->terms[i].matcher;
-        if (f->terms[i].subject != TAG || kap_str_is(m->name, "alertname") || !kap_matcher_fits(m, KAP_STR("")))
+        if (f->terms[i].subject != TAG || kap_str_is(m->name, "alertname") ||
+            !kap_matcher_matches_value(m, KAP_STR("")))
             return false;
     }
     return f->n > 0;
 }
 
-static void write_regex(const struct term *w, struct kap_buf *out)
+static void write_regex(const struct term *term, struct kap_buf *out)
 {
-    const struct kap_matcher *m = &w->matcher;
+    const struct kap_matcher *m = &term->matcher;
     kap_buf_adds(out, "(?i)");
     for (size_t i = 0; i < m->value.n; i++) {
         const char c = m->value.p[i];
@@ -200,7 +201,7 @@ static void write_regex(const struct term *w, struct kap_buf *out)
             kap_buf_addf(out, "%s%c", !m->regex && strchr("\\.+^$|()[]{}", c) ? "\\" : "", c);
     }
     /* A silence of an alert node's own topic also applies in its named topic, which is to be spared. */
-    if (w->subject == TOPIC && !m->is_equal)
+    if (term->subject == TOPIC && !m->is_equal)
         kap_buf_adds(out, "|main:.*");
 }
 
@@ -211,18 +212,18 @@ enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, 
     };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     for (size_t i = 0; i < f->n; i++) {
-        const struct term *w = &f->terms[i];
-        const struct kap_matcher *m = &w->matcher;
+        const struct term *term = &f->terms[i];
+        const struct kap_matcher *m = &term->matcher;
         KAP_AUTO_BUF struct kap_buf regex = { 0 };
-        if (w->subject == ANY)
+        if (term->subject == ANY)
             return kap_fail(err, KAP_EINVAL,
                             "filter: a silence cannot search for the text \"%.*s\", as messages change: "
                             "name a tag, task, topic, level or event, as in event=*%.*s*",
                             KAP_STR_ARG(m->value), KAP_STR_ARG(m->value));
-        const struct kap_str name = w->subject != TAG                   ? kap_str(labels[w->subject])
+        const struct kap_str name = term->subject != TAG                ? kap_str(labels[term->subject])
                                     : kap_str_is(m->name, labels[TASK]) ? m->name
                                                                         : kap_tag_label(m->name, arena);
-        write_regex(w, &regex);
+        write_regex(term, &regex);
         if (json_array_append_new(matchers, json_pack("{s:s%, s:s%, s:b, s:b}", "name", name.p, name.n, "value",
                                                       regex.p, regex.n, "isRegex", true, "isEqual", m->is_equal)) != 0)
             return kap_fail(err, KAP_EINVAL, "filter: it must be valid UTF-8, and \"matchers\" must be a list");

@@ -9,18 +9,18 @@
 
 #include "alerts/state/list.h"
 
-enum { KAP_FILTER_WORDS = 64 };
+enum { KAP_FILTER_TERMS_MAX = 64 };
 
 struct kap_alert_filter;
 
 /* Errors name the invalid term. */
 enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err);
 void kap_alert_filter_free(struct kap_alert_filter *f); /* NULL is fine */
-bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
+bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
 /* Appends the matchers of a silence for the same alerts. A term that searches for a text is an error. */
 enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers,
                                               struct kap_error *err);
 /* Whether it has terms, and all of them match each alert that lacks their tag. */
-bool kap_alert_filter_fits_untagged(const struct kap_alert_filter *f);
+bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f);
 
 #endif

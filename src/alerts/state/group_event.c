@@ -33,10 +33,10 @@ static void add_label(void *ctx, struct kap_str name, struct kap_str value)
 const struct kap_tags *kap_event_copy_labels(const struct kap_event *ev)
 {
     struct labels all = { 0 };
-    struct kap_event problem = kap_event_borrow(ev);
+    struct kap_event firing = kap_event_borrow(ev);
     if (ev->level == KAP_LEVEL_OK)
-        problem.level = ev->previous;
-    kap_event_labels(&problem, add_label, &all);
+        firing.level = ev->previous;
+    kap_event_labels(&firing, add_label, &all);
     const struct kap_tags *ret = all.n ? kap_tags_new(all.v, all.n) : kap_tags_ref(kap_tags_empty);
     kap_free(all.v);
     return ret;
@@ -56,7 +56,7 @@ void kap_group_write_labels(const struct kap_tags *labels, struct kap_buf *out)
 
 struct kap_group_builder kap_group_begin_event(struct kap_row_name name, const struct kap_tags *labels, size_t n)
 {
-    const struct kap_group_builder b = { .ev = kap_event_new(), .room = KAP_MIN(n, (size_t)ALERTS_MAX) };
+    const struct kap_group_builder b = { .ev = kap_event_new(), .capacity = KAP_MIN(n, (size_t)ALERTS_MAX) };
     struct kap_event *ev = b.ev;
     ev->topic = kap_arena_str(ev->arena, name.topic);
     ev->id = kap_arena_str(ev->arena, name.id);
@@ -65,13 +65,13 @@ struct kap_group_builder kap_group_begin_event(struct kap_row_name name, const s
     ev->recoverable = true;
     kap_tags_unref(ev->tags);
     ev->tags = labels;
-    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, b.room + 1);
+    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, b.capacity + 1);
     return b;
 }
 
-bool kap_group_has_room(const struct kap_group_builder *b)
+bool kap_group_has_space(const struct kap_group_builder *b)
 {
-    return b->ev->nrows < b->room && b->bytes < BYTES_MAX;
+    return b->ev->nrows < b->capacity && b->bytes < BYTES_MAX;
 }
 
 static struct kap_value copy_text(struct kap_group_builder *b, struct kap_str text)
@@ -108,13 +108,13 @@ static void add_annotations(struct kap_group_builder *b, struct kap_row *row, co
         return;
     }
     add_annotation(b, row, KAP_STR("summary"), ev->message);
-    if (!ev->whole_details && ev->details.n)
+    if (!ev->has_default_details && ev->details.n)
         add_annotation(b, row, KAP_STR("description"), ev->details);
 }
 
 void kap_group_add_alert(struct kap_group_builder *b, const struct kap_event *ev, int64_t starts_ns)
 {
-    assert(kap_group_has_room(b));
+    assert(kap_group_has_space(b));
     struct kap_arena *arena = b->ev->arena;
     const size_t most = COLUMNS + (kap_event_has_labels(ev) ? ev->nfields : 2);
     struct kap_row *row = b->ev->rows[b->ev->nrows++] = KAP_ARENA_NEW(arena, struct kap_row);
@@ -185,7 +185,7 @@ struct kap_event *kap_group_finish_event(struct kap_group_builder *b, size_t nfi
     uint64_t content = 0;
     qsort_r((void *)ev->rows, ev->nrows, sizeof(struct kap_row *), compare_alerts, (void *)first);
     for (size_t i = 0; i < ev->nrows; i++)
-        content = mix(mix(content, ev->rows[i]->tags->hash), kap_str_hash(ev->rows[i]->values[LEVEL].s));
+        content = mix_hash(mix_hash(content, ev->rows[i]->tags->hash), kap_str_hash(ev->rows[i]->values[LEVEL].s));
     ev->nth = (uint32_t)(content >> 33); /* The Idempotency-Key must differ if another leader lists other alerts. */
     ev->message = make_title(ev, nfiring, ev->nrows + nomitted - nfiring);
     ev->fields = KAP_ARENA_NEW(ev->arena, struct kap_field);

@@ -21,12 +21,12 @@ const struct kap_tags *kap_event_copy_labels(const struct kap_event *ev);
 
 struct kap_group_builder {
     struct kap_event *ev;
-    size_t room, bytes;
+    size_t capacity, bytes;
 };
 
 /* Takes the labels. `n`: the most alerts that will be added. */
 struct kap_group_builder kap_group_begin_event(struct kap_row_name name, const struct kap_tags *labels, size_t n);
-bool kap_group_has_room(const struct kap_group_builder *b);
+bool kap_group_has_space(const struct kap_group_builder *b);
 void kap_group_add_alert(struct kap_group_builder *b, const struct kap_event *ev, int64_t starts_ns);
 /* Orders the alerts as Alertmanager does, and writes the default title with the level of b->ev. The result is owned. */
 struct kap_event *kap_group_finish_event(struct kap_group_builder *b, size_t nfiring, size_t nomitted);

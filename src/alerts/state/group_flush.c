@@ -10,35 +10,35 @@
 
 #include "base/mem.h"
 
-enum part {
-    HELD, /* It is left out, and stays behind. */
+enum role {
+    WITHHELD, /* It is left out, and stays behind. */
     FIRING,
     ENDED,
     BRIEF,   /* It has ended before the destination was sent its problem. */
     SKIPPED, /* It has ended, and the destination is not to be told. */
-    PARTS
+    ROLES
 };
 
 struct flush {
     const struct kap_due_group *g;
-    enum part *parts; /* of each member */
-    size_t counts[PARTS];
+    enum role *roles; /* of each member */
+    size_t counts[ROLES];
     bool is_pinned, is_on, has_news;
-    bool has_held_problem; /* that the destination takes for open */
+    bool has_withheld_open; /* that the destination takes for open */
     enum kap_level level, previous;
 };
 
-static bool may_know_problem(const struct kap_nflog_entry *r)
+static bool may_be_open_there(const struct kap_nflog_entry *r)
 {
-    return r->is_open || r->is_unsure;
+    return r->is_open || r->is_uncertain;
 }
 
 static bool is_to_be_repeated(const struct kap_due_group *g)
 {
     int64_t sent_ns = 0;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++)
-        if (m->r->is_open && m->r->result != KAP_RESULT_REFUSED)
-            sent_ns = KAP_MAX(sent_ns, m->r->queued_ns);
+        if (m->entry->is_open && m->entry->result != KAP_RESULT_REFUSED)
+            sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
     return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
 }
 
@@ -47,7 +47,7 @@ static bool may_have_news(const struct kap_due_group *g)
 {
     bool has_news = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!g->h && kap_nflog_is_pending(m->r))
+        if (!g->h && kap_nflog_is_pending(m->entry))
             return false;
         has_news |= kap_group_member_has_news(m);
     }
@@ -56,55 +56,56 @@ static bool may_have_news(const struct kap_due_group *g)
 
 /* --- the part of each member --- */
 
-static bool is_held(const struct flush *f, struct kap_reconcile *v)
+static bool is_muted_or_off(const struct flush *f, struct kap_reconcile *v)
 {
-    return !f->is_on || kap_due_is_held(f->g->h, kap_reconcile_holds(v));
+    return !f->is_on || kap_due_is_muted(f->g->h, kap_reconcile_get_mutes(v));
 }
 
 static bool has_moved(const struct flush *f, struct kap_reconcile *v)
 {
-    if (!f->is_pinned || v->o->nflog_count == 1)
+    if (!f->is_pinned || v->alert->nflog_count == 1)
         return false;
-    const uint64_t address = kap_group_find_address(f->g->h, kap_reconcile_shown(v));
-    return address != f->g->key.address && kap_nflog_find(v->o, f->g->key.handler, address);
+    const uint64_t address = kap_group_find_address(f->g->h, kap_reconcile_get_representative(v));
+    return address != f->g->key.address && kap_nflog_find(v->alert, f->g->key.handler, address);
 }
 
-static enum part find_open_part(const struct flush *f, struct kap_reconcile *v)
+static enum role find_open_role(const struct flush *f, struct kap_reconcile *v)
 {
     struct kap_handler *h = f->g->h;
-    if (!h || h->disabled || is_held(f, v) || kap_rule_is_stopped(v->ts, v->o->rule) ||
-        kap_reconcile_shown(v)->no_external)
-        return HELD;
-    return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : HELD;
+    if (!h || h->disabled || is_muted_or_off(f, v) || kap_rule_is_stopped(v->ts, v->alert->rule) ||
+        kap_reconcile_get_representative(v)->is_internal_only)
+        return WITHHELD;
+    return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : WITHHELD;
 }
 
-static enum part find_ended_part(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
+static enum role find_ended_role(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     struct kap_handler *h = f->g->h;
-    if (h && (h->disabled || (h->rules.end != KAP_END_ALWAYS && !kap_due_matches(v, h, v->o->previous))))
+    if (h && (h->disabled || (h->rules.end != KAP_END_ALWAYS && !kap_due_matches(v, h, v->alert->previous))))
         return SKIPPED;
     if (f->is_pinned || !h)
-        return may_know_problem(r) ? ENDED : SKIPPED;
-    if (may_know_problem(r))
-        return is_held(f, v) ? HELD : ENDED;
-    return is_held(f, v) ? SKIPPED : BRIEF;
+        return may_be_open_there(r) ? ENDED : SKIPPED;
+    if (may_be_open_there(r))
+        return is_muted_or_off(f, v) ? WITHHELD : ENDED;
+    return is_muted_or_off(f, v) ? SKIPPED : BRIEF;
 }
 
-static void assign_part(struct flush *f, size_t i)
+static void assign_role(struct flush *f, size_t i)
 {
     const struct kap_group_member *m = &f->g->members[i];
-    struct kap_reconcile v = { .ts = f->g->ts, .o = m->o, .now_ns = f->g->now_ns };
-    const enum part part = m->o->level != KAP_LEVEL_OK ? find_open_part(f, &v) : find_ended_part(f, &v, m->r);
-    const enum kap_level level = m->o->level, sent = m->r->level;
+    struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
+    const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
+    const enum kap_level level = m->alert->level, sent = m->entry->level;
     kap_reconcile_done(&v);
-    f->parts[i] = part;
-    f->counts[part]++;
-    f->has_news |= (part == FIRING || part == ENDED) && kap_group_member_has_news(m);
-    f->has_held_problem |= part == HELD && (f->is_pinned ? may_know_problem(m->r) : m->r->is_open && !m->r->is_unsure);
+    f->roles[i] = role;
+    f->counts[role]++;
+    f->has_news |= (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
+    f->has_withheld_open |= role == WITHHELD &&
+                            (f->is_pinned ? may_be_open_there(m->entry) : m->entry->is_open && !m->entry->is_uncertain);
     f->previous = KAP_MAX(f->previous, sent);
-    if (part == FIRING)
+    if (role == FIRING)
         f->level = KAP_MAX(f->level, level);
-    else if (part == HELD && f->is_pinned)
+    else if (role == WITHHELD && f->is_pinned)
         f->level = KAP_MAX(f->level, sent);
 }
 
@@ -113,15 +114,15 @@ static bool needs_message(const struct flush *f, bool repeats)
     if (f->counts[FIRING])
         return f->has_news || f->counts[BRIEF] || repeats;
     if (f->is_pinned)
-        return f->has_news && !f->has_held_problem;
-    return f->has_news || (f->counts[BRIEF] && f->has_held_problem);
+        return f->has_news && !f->has_withheld_open;
+    return f->has_news || (f->counts[BRIEF] && f->has_withheld_open);
 }
 
 /* --- the message --- */
 
 static struct kap_event *read_event(struct kap_topics *ts, const struct kap_active_alert *o)
 {
-    struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
     ev->level = o->level;
     ev->previous = o->previous;
     return ev;
@@ -133,7 +134,7 @@ static size_t list_members(const struct flush *f, struct kap_group_member *ret)
     size_t n = 0;
     for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < f->g->n; i++)
-            if (f->parts[i] != HELD && f->parts[i] != SKIPPED &&
+            if (f->roles[i] != WITHHELD && f->roles[i] != SKIPPED &&
                 kap_group_member_has_news(&f->g->members[i]) == (pass == 0))
                 ret[n++] = f->g->members[i];
     return n;
@@ -144,38 +145,38 @@ static struct kap_event *make_event(const struct flush *f, const struct kap_grou
     const struct kap_due_group *g = f->g;
     char id[KAP_GROUP_ID_BYTES];
     const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
-    struct kap_event *ev = read_event(g->ts, listed[0].o);
+    struct kap_event *ev = read_event(g->ts, listed[0].alert);
     struct kap_group_builder b = kap_group_begin_event(
         name, g->h ? kap_group_select_labels(g->h, ev) : kap_tags_ref(kap_tags_empty), n);
     kap_event_unref(ev);
-    for (size_t i = 0; i < n && kap_group_has_room(&b); i++) {
-        ev = read_event(g->ts, listed[i].o);
-        kap_group_add_alert(&b, ev, listed[i].o->open_ns);
+    for (size_t i = 0; i < n && kap_group_has_space(&b); i++) {
+        ev = read_event(g->ts, listed[i].alert);
+        kap_group_add_alert(&b, ev, listed[i].alert->open_ns);
         kap_event_unref(ev);
     }
     b.ev->time_ns = g->due_ns;
     b.ev->level = f->counts[FIRING] ? f->level : KAP_LEVEL_OK;
-    b.ev->previous = b.ev->before = f->previous;
+    b.ev->previous = b.ev->level_before = f->previous;
     return kap_group_finish_event(&b, f->counts[FIRING], n - b.ev->nrows);
 }
 
-static void note_level(const struct kap_group_member *m)
+static void mark_up_to_date(const struct kap_group_member *m)
 {
-    m->r->level = m->o->level;
-    m->r->is_open = m->o->level != KAP_LEVEL_OK;
-    m->r->is_behind = m->r->is_unsure = false;
+    m->entry->level = m->alert->level;
+    m->entry->is_open = m->alert->level != KAP_LEVEL_OK;
+    m->entry->is_out_of_date = m->entry->is_uncertain = false;
 }
 
-static void note_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
+static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
 {
-    note_level(m);
-    m->r->queued_ns = g->now_ns;
-    m->r->delivery = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
-    m->r->version = g->h ? g->h->version : 0;
-    m->r->result = KAP_RESULT_QUEUED;
-    m->r->is_late = true;
-    m->r->is_former = !g->h;
-    kap_effects_changed(g->ts, g->effects, m->o);
+    mark_up_to_date(m);
+    m->entry->queued_ns = g->now_ns;
+    m->entry->tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
+    m->entry->handler_version = g->h ? g->h->version : 0;
+    m->entry->result = KAP_RESULT_QUEUED;
+    m->entry->is_from_reconcile = true;
+    m->entry->is_to_former_address = !g->h;
+    kap_effects_add_change(g->ts, g->effects, m->alert);
 }
 
 /* The log gets the receipts first. A new leader that has them, but not the message, takes that for lost. */
@@ -186,29 +187,29 @@ static void send_message(const struct flush *f)
     KAP_AUTO_FREE struct kap_group_member *listed = KAP_ARRAY(struct kap_group_member, g->n);
     struct kap_event *ev = make_event(f, listed, list_members(f, listed));
     for (size_t i = 0; i < ev->nrows; i++)
-        note_sent(g, &listed[i], ev);
+        record_sent(g, &listed[i], ev);
     if (g->h)
         kap_buf_add(&handler, g->h->id);
     else
-        kap_alert_table_note_former(g->ts, listed[0].r, &handler);
+        kap_alert_table_add_former(g->ts, listed[0].entry, &handler);
     struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, (struct kap_row_name){ ev->topic, ev->id });
     e->ev = ev;
     e->handler = kap_arena_str(g->effects->arena, kap_buf_str(&handler));
     e->note = KAP_STR("");
 }
 
-static void note_unlisted(const struct flush *f, bool sends)
+static void update_unlisted(const struct flush *f, bool sends)
 {
     for (size_t i = 0; i < f->g->n; i++) {
         const struct kap_group_member *m = &f->g->members[i];
-        const enum part part = f->parts[i];
-        if (part == SKIPPED || (!sends && (part == ENDED || part == BRIEF)))
-            note_level(m);
-        else if (sends && part == HELD && !f->is_pinned && m->r->is_open && !m->r->is_unsure)
-            m->r->is_unsure = true;
+        const enum role role = f->roles[i];
+        if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
+            mark_up_to_date(m);
+        else if (sends && role == WITHHELD && !f->is_pinned && m->entry->is_open && !m->entry->is_uncertain)
+            m->entry->is_uncertain = true;
         else
             continue;
-        kap_effects_changed(f->g->ts, f->g->effects, m->o);
+        kap_effects_add_change(f->g->ts, f->g->effects, m->alert);
     }
 }
 
@@ -217,15 +218,15 @@ bool kap_group_flush(const struct kap_due_group *g)
     const bool repeats = is_to_be_repeated(g);
     if (!repeats && !may_have_news(g))
         return false;
-    KAP_AUTO_FREE enum part *parts = KAP_ARRAY(enum part, g->n);
+    KAP_AUTO_FREE enum role *roles = KAP_ARRAY(enum role, g->n);
     struct flush f = { .g = g,
-                       .parts = parts,
+                       .roles = roles,
                        .is_pinned = !g->h || g->h->destination.options,
-                       .is_on = g->h && kap_handler_is_on(g->h, g->now_ns) };
+                       .is_on = g->h && kap_handler_is_in_hours(g->h, g->now_ns) };
     for (size_t i = 0; i < g->n; i++)
-        assign_part(&f, i);
+        assign_role(&f, i);
     const bool sends = needs_message(&f, repeats);
-    note_unlisted(&f, sends);
+    update_unlisted(&f, sends);
     if (sends)
         send_message(&f);
     return sends;

@@ -52,9 +52,9 @@ const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, cons
 static uint64_t hash_group(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
 {
     const struct kap_tags *labels = kap_group_select_labels(h, ev);
-    uint64_t hash = mix(mix(h->destination.address, kap_str_hash(ev->topic)), kap_str_hash(handler_id));
+    uint64_t hash = mix_hash(mix_hash(h->destination.address, kap_str_hash(ev->topic)), kap_str_hash(handler_id));
     for (uint32_t i = 0; i < labels->n; i++)
-        hash = mix(mix(hash, kap_str_hash(kap_sym_str(labels->v[i].key))), kap_str_hash(labels->v[i].val));
+        hash = mix_hash(mix_hash(hash, kap_str_hash(kap_sym_str(labels->v[i].key))), kap_str_hash(labels->v[i].val));
     kap_tags_unref(labels);
     return hash;
 }
@@ -72,11 +72,11 @@ struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES]
 
 static struct kap_handler *find_grouping_handler(const struct kap_topic *t, const struct kap_sym *id)
 {
-    struct kap_handler *h = kap_topic_handler(t, id);
+    struct kap_handler *h = kap_topic_find_handler(t, id);
     return h && kap_handler_has_groups(h) ? h : NULL;
 }
 
-bool kap_groups_own_nflog_entry(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+bool kap_nflog_is_grouped(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     if (r->destination.options)
         return kap_destination_has_groups(r->destination.options);
@@ -149,12 +149,12 @@ int64_t kap_groups_get_deadline(const struct kap_topics *ts)
 
 static bool is_member(const struct kap_group_member *m)
 {
-    return m->o->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
+    return m->alert->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
 }
 
 static void index_member(struct kap_topics *ts, const struct kap_group_member *m, const struct kap_handler *h)
 {
-    const struct kap_group_key key = { m->o->topic->name, m->r->handler, m->r->destination.address };
+    const struct kap_group_key key = { m->alert->topic->name, m->entry->handler, m->entry->destination.address };
     const int64_t wait_ns = h ? h->rules.group.wait_ns : 0;
     const int64_t interval_ns = h ? h->rules.group.interval_ns : FORMER_INTERVAL_NS;
     struct group *g = kap_map_get(ts->table.groups, get_key_bytes(&key));
@@ -168,26 +168,27 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
     }
     g->wait_ns = wait_ns;
     g->interval_ns = interval_ns;
-    (void)kap_map_put(g->ids, kap_state_id(m->o->state), g);
+    (void)kap_map_put(g->ids, kap_state_id(m->alert->state), g);
 }
 
 /* --- rows --- */
 
-static bool has_receipt(const struct kap_active_alert *o, const struct kap_handler *h)
+static bool has_group_entry(const struct kap_active_alert *o, const struct kap_handler *h)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].handler == h->name && kap_groups_own_nflog_entry(o, &o->nflog[i]))
+        if (o->nflog[i].handler == h->name && kap_nflog_is_grouped(o, &o->nflog[i]))
             return true;
     return false;
 }
 
 void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
 {
-    if (!e->o)
+    if (!e->alert)
         return;
-    for (size_t i = 0; i < e->o->nflog_count && e->has_changed; i++)
-        e->o->nflog[i].is_behind |= e->o->nflog[i].handler == h->name;
-    e->needs_reconcile = e->needs_reconcile || e->has_changed || (e->o->level != KAP_LEVEL_OK && !has_receipt(e->o, h));
+    for (size_t i = 0; i < e->alert->nflog_count && e->has_changed; i++)
+        e->alert->nflog[i].is_out_of_date |= e->alert->nflog[i].handler == h->name;
+    e->needs_reconcile = e->needs_reconcile || e->has_changed ||
+                         (e->alert->level != KAP_LEVEL_OK && !has_group_entry(e->alert, h));
 }
 
 /* Each side may have closed the incident while the other one had an open alert in it. */
@@ -195,11 +196,11 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
 {
     for (size_t i = 0; o && i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
-        if (!r->queued_ns || !kap_groups_own_nflog_entry(o, r))
+        if (!r->queued_ns || !kap_nflog_is_grouped(o, r))
             continue;
-        r->is_unsure |= r->destination.options != NULL;
-        r->is_behind |= r->level != o->level;
-        kap_row_changed(ts, o);
+        r->is_uncertain |= r->destination.options != NULL;
+        r->is_out_of_date |= r->level != o->level;
+        kap_row_note_change(ts, o);
     }
 }
 
@@ -221,43 +222,43 @@ static enum kap_level leave_other_groups(struct kap_active_alert *o, const struc
 /* An end belongs to the group of the row's previous level. */
 static struct kap_event borrow_event(struct kap_reconcile *v)
 {
-    struct kap_event ev = kap_event_borrow(kap_reconcile_shown(v));
-    ev.previous = v->o->previous;
+    struct kap_event ev = kap_event_borrow(kap_reconcile_get_representative(v));
+    ev.previous = v->alert->previous;
     return ev;
 }
 
 /* A renamed handler continues with the receipt of its former name. The incident of a pinned one ends as at any former destination. */
-static void adopt_receipt(struct kap_reconcile *v, const struct kap_handler *h)
+static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handler *h)
 {
-    for (size_t i = 0; i < v->o->nflog_count && !h->destination.options; i++) {
-        struct kap_nflog_entry *old = &v->o->nflog[i];
-        if (old->destination.options || kap_topic_handler(v->o->topic, old->handler))
+    for (size_t i = 0; i < v->alert->nflog_count && !h->destination.options; i++) {
+        struct kap_nflog_entry *old = &v->alert->nflog[i];
+        if (old->destination.options || kap_topic_find_handler(v->alert->topic, old->handler))
             continue;
         const struct kap_event ev = borrow_event(v);
         if (hash_group(h, kap_sym_str(old->handler), &ev) != old->destination.address)
             continue;
         const uint64_t address = kap_group_find_address(h, &ev);
-        struct kap_nflog_entry *own = kap_nflog_find(v->o, h->name, address);
+        struct kap_nflog_entry *own = kap_nflog_find(v->alert, h->name, address);
         old->handler = h->name;
         old->destination.address = address;
         if (kap_nflog_is_pending(old)) { /* Its result comes under the former name. */
             old->result = KAP_RESULT_NONE;
-            old->is_unsure = true;
+            old->is_uncertain = true;
         }
         if (own)
-            kap_nflog_remove(v->o, own->queued_ns ? old : own);
+            kap_nflog_remove(v->alert, own->queued_ns ? old : own);
         return;
     }
 }
 
 static void join_group(struct kap_reconcile *v, struct kap_handler *h)
 {
-    struct kap_active_alert *o = v->o;
+    struct kap_active_alert *o = v->alert;
     const bool is_open = o->level != KAP_LEVEL_OK;
-    const bool matches = is_open && !h->disabled && !kap_reconcile_shown(v)->no_external &&
+    const bool matches = is_open && !h->disabled && !kap_reconcile_get_representative(v)->is_internal_only &&
                          kap_due_matches(v, h, KAP_LEVEL_OK);
-    adopt_receipt(v, h);
-    if (!matches && !has_receipt(o, h))
+    adopt_renamed_entry(v, h);
+    if (!matches && !has_group_entry(o, h))
         return;
     const struct kap_event ev = borrow_event(v);
     const struct kap_destination to = { kap_group_find_address(h, &ev), h->destination.options };
@@ -268,37 +269,37 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
     } else if (matches || sent != KAP_LEVEL_OK) {
         r = kap_nflog_add(o, h->name, to);
         r->level = sent;
-        r->is_open = r->is_unsure = sent != KAP_LEVEL_OK; /* It is owed the end, even before the next message. */
+        r->is_open = r->is_uncertain = sent != KAP_LEVEL_OK; /* It is owed the end, even before the next message. */
     }
 }
 
 /* A refused message is followed by another one when the row or the handler has changed. It may have been meant to keep the incident
  * of other alerts open, so a pinned destination gets this row's end in any case. */
-static void compare_receipt(const struct kap_group_member *m, const struct kap_handler *h)
+static void compare_entry(const struct kap_group_member *m, const struct kap_handler *h)
 {
-    struct kap_nflog_entry *r = m->r;
+    struct kap_nflog_entry *r = m->entry;
     if (r->result == KAP_RESULT_REFUSED) {
-        if (!r->is_behind && kap_due_is_refused(r, r->is_former ? NULL : h))
+        if (!r->is_out_of_date && kap_due_is_refused(r, r->is_to_former_address ? NULL : h))
             return;
         r->result = KAP_RESULT_NONE;
-        r->is_unsure |= r->destination.options != NULL;
+        r->is_uncertain |= r->destination.options != NULL;
     }
-    r->is_behind = m->o->level != KAP_LEVEL_OK ? r->level != m->o->level : r->is_behind || r->is_open;
+    r->is_out_of_date = m->alert->level != KAP_LEVEL_OK ? r->level != m->alert->level : r->is_out_of_date || r->is_open;
 }
 
 void kap_groups_reconcile_row(struct kap_reconcile *v)
 {
-    struct kap_active_alert *o = v->o;
+    struct kap_active_alert *o = v->alert;
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         if (kap_handler_has_groups(h))
             join_group(v, h);
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_group_member m = { o, &o->nflog[i] };
-        if (!kap_groups_own_nflog_entry(o, m.r))
+        if (!kap_nflog_is_grouped(o, m.entry))
             continue;
-        h = find_grouping_handler(o->topic, m.r->handler);
-        compare_receipt(&m, h);
+        h = find_grouping_handler(o->topic, m.entry->handler);
+        compare_entry(&m, h);
         if (is_member(&m))
             index_member(v->ts, &m, h);
     }
@@ -315,14 +316,14 @@ static void collect_members(struct group *g, struct kap_due_group *ret)
     ret->n = 0;
     for (size_t at = 0; kap_map_next(g->ids, &at, &id, NULL);) {
         const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
-        struct kap_group_member m = { .o = st ? st->active_alert : NULL };
-        m.r = m.o ? kap_nflog_find(m.o, g->key.handler, g->key.address) : NULL;
-        if (!m.r || !is_member(&m) || !kap_groups_own_nflog_entry(m.o, m.r)) {
+        struct kap_group_member m = { .alert = st ? st->active_alert : NULL };
+        m.entry = m.alert ? kap_nflog_find(m.alert, g->key.handler, g->key.address) : NULL;
+        if (!m.entry || !is_member(&m) || !kap_nflog_is_grouped(m.alert, m.entry)) {
             (void)kap_map_del(g->ids, id);
             continue;
         }
         ret->members[ret->n++] = m;
-        if (h && (!m.r->destination.options || m.r->destination.options == h->destination.options))
+        if (h && (!m.entry->destination.options || m.entry->destination.options == h->destination.options))
             ret->h = h;
     }
 }
@@ -338,11 +339,11 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
 {
     int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
     for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
-        began_ns = KAP_MIN(began_ns, m->o->marks.began_ns);
-        if (!m->r->is_unsure) /* That message may have been lost. */
-            sent_ns = KAP_MAX(sent_ns, m->r->queued_ns);
+        began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
+        if (!m->entry->is_uncertain) /* That message may have been lost. */
+            sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
-            news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->o->marks));
+            news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));
     }
     if (sent_ns && due->h && due->h->rules.repeat_ns && news_ns - sent_ns > due->h->rules.repeat_ns)
         news_ns = sent_ns + due->h->rules.repeat_ns;

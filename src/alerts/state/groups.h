@@ -14,14 +14,14 @@ struct kap_group_key {
 };
 
 struct kap_group_member {
-    struct kap_active_alert *o;
-    struct kap_nflog_entry *r;
+    struct kap_active_alert *alert;
+    struct kap_nflog_entry *entry;
 };
 
 /* groups.c */
 void kap_groups_init(struct kap_topics *ts);
 void kap_groups_forget_all(struct kap_topics *ts);
-bool kap_groups_own_nflog_entry(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
+bool kap_nflog_is_grouped(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
 void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h);
 /* The other side of a partition has sent notifications of the row, which may be NULL. */
 void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
@@ -49,7 +49,7 @@ bool kap_group_flush(const struct kap_due_group *g);
 
 static inline bool kap_group_member_has_news(const struct kap_group_member *m)
 {
-    return (m->r->is_behind || m->r->is_unsure) && m->r->result != KAP_RESULT_REFUSED;
+    return (m->entry->is_out_of_date || m->entry->is_uncertain) && m->entry->result != KAP_RESULT_REFUSED;
 }
 
 #endif

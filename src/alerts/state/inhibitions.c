@@ -42,34 +42,34 @@ static struct kap_str as_key(const uint64_t *number)
 /* Replays inhibit only their own alerts. */
 static uint64_t hash_equal_labels(const struct kap_inhibition *in, const struct kap_event *ev)
 {
-    uint64_t hash = ev->replayed ? kap_str_hash(ev->run) : 0;
+    uint64_t hash = ev->is_replayed ? kap_str_hash(ev->run) : 0;
     for (size_t i = 0; i < in->nequal; i++)
-        hash = mix(mix(hash, i), kap_str_hash(kap_event_get_label(ev, in->equal[i])));
+        hash = mix_hash(mix_hash(hash, i), kap_str_hash(kap_event_get_label(ev, in->equal[i])));
     return hash;
 }
 
 static uint64_t hash_alert(const struct kap_event *ev)
 {
-    return kap_alert_source_key(ev->task, ev->id);
+    return kap_alert_source_make_key(ev->task, ev->id);
 }
 
 /* --- the index --- */
 
 /* A target often ends together with its source. Its end has to arrive before it counts as owed. */
-static void wake_entry(struct kap_topics *ts, const struct entry *e)
+static void schedule_target(struct kap_topics *ts, const struct entry *e)
 {
-    if (ts->table.leads && e->role != SOURCE && !e->row->is_ended)
-        kap_row_wake(ts, e->row, kap_clock_wall(ts->opts.clock) + 2 * KAP_INHIBITOR_NS);
+    if (ts->table.is_leader && e->role != SOURCE && !e->row->is_ended)
+        kap_row_set_timer(ts, e->row, kap_clock_wall(ts->opts.clock) + 2 * KAP_INHIBITOR_WAIT_NS);
 }
 
 /* To be called before an entry is added and after it is removed. Only the first and the last source change anything. */
-static void wake_targets(struct kap_topics *ts, const struct bucket *b, enum role changed)
+static void schedule_targets(struct kap_topics *ts, const struct bucket *b, enum role changed)
 {
     if (changed == TARGET || !LIST_EMPTY(&b->entries[changed]))
         return;
     for (enum role role = TARGET; role <= BOTH; role++)
         for (const struct entry *e = LIST_FIRST(&b->entries[role]); e; e = LIST_NEXT(e, link))
-            wake_entry(ts, e);
+            schedule_target(ts, e);
 }
 
 static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_active_alert *o)
@@ -80,7 +80,7 @@ static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_
         return;
     const struct bucket *b = e->bucket;
     LIST_REMOVE(e, link);
-    wake_targets(ts, b, e->role);
+    schedule_targets(ts, b, e->role);
     if (LIST_EMPTY(&b->entries[SOURCE]) && LIST_EMPTY(&b->entries[TARGET]) && LIST_EMPTY(&b->entries[BOTH]))
         kap_free(kap_map_del(x->buckets, as_key(&b->key)));
 }
@@ -100,14 +100,14 @@ static bool can_inhibit(const struct kap_topics *ts, const struct kap_active_ale
 static void place_row(struct kap_topics *ts, struct index *x, struct kap_active_alert *o, const struct kap_event *ev)
 {
     const struct kap_inhibition *in = x->inhibition;
-    const enum role role = (can_inhibit(ts, o) && kap_matcher_list_holds(&in->source, ev) ? SOURCE : NONE) |
-                           (kap_matcher_list_holds(&in->target, ev) ? TARGET : NONE);
+    const enum role role = (can_inhibit(ts, o) && kap_matcher_list_matches(&in->source, ev) ? SOURCE : NONE) |
+                           (kap_matcher_list_matches(&in->target, ev) ? TARGET : NONE);
     const uint64_t address = (uintptr_t)o, key = role ? hash_equal_labels(in, ev) : 0;
     struct entry *e = kap_map_get(x->entries, as_key(&address));
     if (e && e->role == role && e->bucket->key == key)
         return;
     if (e)
-        wake_entry(ts, e);
+        schedule_target(ts, e);
     remove_row(ts, x, o);
     if (role == NONE)
         return;
@@ -115,7 +115,7 @@ static void place_row(struct kap_topics *ts, struct index *x, struct kap_active_
     if (!b)
         (void)kap_map_put(x->buckets, as_key(&key), b = KAP_NEW(struct bucket));
     b->key = key;
-    wake_targets(ts, b, role);
+    schedule_targets(ts, b, role);
     e = KAP_NEW(struct entry);
     *e = (struct entry){ .row = o, .bucket = b, .alert = hash_alert(ev), .role = role };
     LIST_INSERT_HEAD(&b->entries[role], e, link);
@@ -127,7 +127,9 @@ void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_active_alert *o
     void *x;
     if (kap_map_len(ts->table.inhibitions) == 0)
         return;
-    struct kap_event *shown = latest && latest->level == o->level ? NULL : kap_row_event(o, kap_row_shown_bytes(ts, o));
+    struct kap_event *shown = latest && latest->level == o->level
+                                  ? NULL
+                                  : kap_row_decode_event(o, kap_row_get_representative(ts, o));
     for (size_t i = 0; kap_map_next(ts->table.inhibitions, &i, NULL, &x);)
         place_row(ts, x, o, shown ? shown : latest);
     kap_event_unref(shown);
@@ -154,12 +156,13 @@ static const struct kap_active_alert *find_other_alert(const struct entry_list *
 
 static const struct kap_active_alert *find_source(const struct index *x, const struct kap_event *ev)
 {
-    if (!kap_matcher_list_holds(&x->inhibition->target, ev))
+    if (!kap_matcher_list_matches(&x->inhibition->target, ev))
         return NULL;
     const uint64_t key = hash_equal_labels(x->inhibition, ev);
     const struct bucket *b = kap_map_get(x->buckets, as_key(&key));
     const struct kap_active_alert *o = b ? find_other_alert(&b->entries[SOURCE], ev) : NULL;
-    return o || !b || kap_matcher_list_holds(&x->inhibition->source, ev) ? o : find_other_alert(&b->entries[BOTH], ev);
+    return o || !b || kap_matcher_list_matches(&x->inhibition->source, ev) ? o
+                                                                           : find_other_alert(&b->entries[BOTH], ev);
 }
 
 const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
@@ -176,7 +179,7 @@ struct kap_event *kap_topics_find_inhibitor(struct kap_topics *ts, const struct 
 {
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_inhibitions_find_source(ts, ev, NULL);
-    struct kap_event *source = o ? kap_row_event(o, kap_row_shown_bytes(ts, o)) : NULL;
+    struct kap_event *source = o ? kap_row_decode_event(o, kap_row_get_representative(ts, o)) : NULL;
     kap_unlock(&ts->lock);
     return source;
 }
@@ -196,7 +199,7 @@ static void free_index(struct kap_topics *ts, struct index *x)
 {
     void *e;
     for (size_t i = 0; kap_map_next(x->entries, &i, NULL, &e);) {
-        wake_entry(ts, e);
+        schedule_target(ts, e);
         remove_row(ts, x, ((struct entry *)e)->row);
     }
     assert(kap_map_len(x->buckets) == 0);
@@ -213,13 +216,13 @@ static struct index *build_index(struct kap_topics *ts, struct kap_inhibition *i
     void *e;
     *x = (struct index){ in, kap_map_new(), kap_map_new() };
     for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {
-        struct kap_event *ev = o->is_ended ? NULL : kap_row_event(o, kap_row_shown_bytes(ts, o));
+        struct kap_event *ev = o->is_ended ? NULL : kap_row_decode_event(o, kap_row_get_representative(ts, o));
         if (ev)
             place_row(ts, x, o, ev);
         kap_event_unref(ev);
     }
     for (size_t i = 0; kap_map_next(x->entries, &i, NULL, &e);)
-        wake_entry(ts, e);
+        schedule_target(ts, e);
     return x;
 }
 
@@ -232,7 +235,7 @@ void kap_topics_set_inhibition(struct kap_topics *ts, struct kap_str id, struct 
         free_index(ts, old);
     ts->table.revision++;
     kap_unlock(&ts->lock);
-    kap_alert_table_call_driver(ts);
+    kap_alert_table_wake_driver(ts);
 }
 
 void kap_inhibitions_free_all(struct kap_topics *ts)

@@ -6,10 +6,10 @@
 
 #include <stdatomic.h>
 
-#define SHARED_NS (250 * KAP_MS)
+#define STALE_LIST_NS (250 * KAP_MS)
 enum {
-    AT_ONCE = 1000, /* rows that are copied while the loop may have to wait */
-    LARGE = 2000,
+    BATCH_ROWS = 1000, /* rows that are copied while the loop may have to wait */
+    LARGE_LIST_ALERTS = 2000,
     ROWS_MAX = 32, /* of one alert */
 };
 
@@ -57,26 +57,27 @@ void kap_listed_alerts_unref(struct kap_listed_alerts *all)
 static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
 {
     return o->level != KAP_LEVEL_OK ||
-           (o->worst != KAP_LEVEL_OK && now_ns - o->marks.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
+           (o->worst != KAP_LEVEL_OK && now_ns - o->timestamps.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
 }
 
 /* The main row is in the named topic of the alert node, else in its own one, else in one that it is published to. */
-static bool goes_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
+static bool ranks_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
     if (a->is_published != b->is_published)
         return b->is_published;
-    const bool a_is_own = kap_topic_is_anonymous(kap_sym_str(a->topic->name));
-    if (a_is_own != kap_topic_is_anonymous(kap_sym_str(b->topic->name)))
-        return !a_is_own;
-    const int64_t a_ns = kap_alert_timestamps_latest(&a->marks), b_ns = kap_alert_timestamps_latest(&b->marks);
+    const bool a_is_anonymous = kap_topic_is_anonymous(kap_sym_str(a->topic->name));
+    if (a_is_anonymous != kap_topic_is_anonymous(kap_sym_str(b->topic->name)))
+        return !a_is_anonymous;
+    const int64_t a_ns = kap_alert_timestamps_latest(&a->timestamps),
+                  b_ns = kap_alert_timestamps_latest(&b->timestamps);
     if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
         return a_ns > b_ns; /* the node has got another topic */
     return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
 }
 
 /* The main one first. Rows that belong to an earlier occurrence than the main one are left out. */
-static size_t rows_of(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
-                      const struct kap_active_alert *ret[ROWS_MAX])
+static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
+                              const struct kap_active_alert *ret[ROWS_MAX])
 {
     size_t n = 0, kept = 1;
     const struct kap_active_alert *other;
@@ -84,18 +85,18 @@ static size_t rows_of(struct kap_topics *ts, const struct kap_active_alert *o, i
         if (!is_listed(other, now_ns))
             continue;
         size_t i = n++;
-        for (; i > 0 && goes_before(other, ret[i - 1]); i--)
+        for (; i > 0 && ranks_before(other, ret[i - 1]); i--)
             ret[i] = ret[i - 1];
         ret[i] = other;
     }
     for (size_t i = 1; i < n; i++)
-        if (ret[i]->level != KAP_LEVEL_OK || ret[i]->marks.reached_ns[KAP_LEVEL_OK] >= ret[0]->marks.began_ns)
+        if (ret[i]->level != KAP_LEVEL_OK || ret[i]->timestamps.reached_ns[KAP_LEVEL_OK] >= ret[0]->timestamps.began_ns)
             ret[kept++] = ret[i];
     return KAP_MIN(n, kept);
 }
 
 /* If tasks share the event ID, the latest event may be the recovery of one that no longer sets the level. */
-static const struct kap_sym *find_shown_rule(const struct kap_active_alert *o)
+static const struct kap_sym *find_representative_rule(const struct kap_active_alert *o)
 {
     for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
         if (o->sources[i].level == o->level && o->sources[i].event)
@@ -103,9 +104,9 @@ static const struct kap_sym *find_shown_rule(const struct kap_active_alert *o)
     return o->rule;
 }
 
-void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_active_alert *o)
+void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_alert *o)
 {
-    const struct kap_alert_rule rule = kap_rule_read(find_shown_rule(o));
+    const struct kap_alert_rule rule = kap_rule_read(find_representative_rule(o));
     *a = (struct kap_listed_alert){ .task = rule.task,
                                     .node = rule.node,
                                     .level = o->level,
@@ -114,8 +115,8 @@ void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_active_
                                     .open_ns = o->open_ns,
                                     .level_ns = o->level_ns,
                                     .ended_ns = o->ended_ns,
-                                    .changed_ns = kap_alert_timestamps_latest(&o->marks),
-                                    .marks = o->marks,
+                                    .changed_ns = kap_alert_timestamps_latest(&o->timestamps),
+                                    .timestamps = o->timestamps,
                                     .topics = { o->topic->name },
                                     .ntopics = 1,
                                     .by = KAP_STR(""),
@@ -127,18 +128,19 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
     if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
         a->topics[a->ntopics++] = o->topic->name;
     if (o->level == a->level)
-        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->marks));
+        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->timestamps));
     a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
     for (size_t i = 0; i < o->nflog_count && o->level == a->level; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        if (!r->shown)
+        if (!r->listed_result)
             continue;
-        a->results = KAP_ARENA_ROOM(arena, a->results, a->nresults);
-        a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->shown, r->shown_ns };
+        a->results = KAP_ARENA_GROW(arena, a->results, a->nresults);
+        a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->listed_result,
+                                                                r->listed_result_ns };
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
-        a->escalations = KAP_ARENA_ROOM(arena, a->escalations, a->nescalations);
+        a->escalations = KAP_ARENA_GROW(arena, a->escalations, a->nescalations);
         a->escalations[a->nescalations++] = (struct kap_listed_escalation){
             o->topic->name, e->schedule, e->round, e->step, e->round_ns, e->round_ns + e->steps_ms[e->step] * KAP_MS,
             e->is_paused
@@ -151,16 +153,16 @@ static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to
 {
     const struct kap_active_alert *o = rows[0];
     struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
-    kap_listed_alert_facts(&c->alert, o);
+    kap_listed_alert_init(&c->alert, o);
     c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
     for (size_t i = 0; i < n; i++)
         add_row(&c->alert, rows[i], to->arena);
-    if (o->acknowledged) {
-        c->alert.by = kap_arena_str(to->arena, o->acknowledged->by);
-        c->alert.note = kap_arena_str(to->arena, o->acknowledged->note);
-        c->alert.by_ns = o->acknowledged->since_ns;
+    if (o->past_ack) {
+        c->alert.by = kap_arena_str(to->arena, o->past_ack->by);
+        c->alert.note = kap_arena_str(to->arena, o->past_ack->note);
+        c->alert.by_ns = o->past_ack->since_ns;
     }
-    c->event = kap_arena_str(to->arena, kap_row_shown_bytes(ts, o));
+    c->event = kap_arena_str(to->arena, kap_row_get_representative(ts, o));
     c->may_be_inhibited = (o->has_category || kap_map_len(ts->table.inhibitions)) && o->level != KAP_LEVEL_OK;
     c->next = to->first;
     to->first = c;
@@ -181,7 +183,7 @@ void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_even
     a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
 }
 
-void kap_listed_alert_name(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries)
+void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries)
 {
     like.event = a->id;
     like.level = a->level;
@@ -196,7 +198,7 @@ void kap_listed_alert_name(const struct kap_listed_alert *a, struct kap_silence_
     }
 }
 
-static void decode(struct kap_topics *ts, struct copy *c, struct kap_arena *arena)
+static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena *arena)
 {
     struct kap_listed_alert *a = &c->alert;
     const struct kap_str id = a->id;
@@ -231,11 +233,11 @@ static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
     const uint32_t rebuilt = index->rebuilt;
     bool pauses = true;
     all->revision = ts->table.revision;
-    for (size_t i = 0, looked = 1; (o = kap_table_next(index, &i)); looked++) {
-        const size_t n = is_listed(o, now_ns) ? rows_of(ts, o, now_ns, rows) : 0;
+    for (size_t i = 0, nchecked = 1; (o = kap_table_next(index, &i)); nchecked++) {
+        const size_t n = is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
         if (n && rows[0] == o)
             (void)add_copy(ts, all, rows, n);
-        if (!pauses || looked % AT_ONCE)
+        if (!pauses || nchecked % BATCH_ROWS)
             continue;
         kap_unlock(&ts->lock);
         kap_lock(&ts->lock);
@@ -249,33 +251,35 @@ static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
 }
 
 /* With the lock held. Ended alerts leave the list by time alone, so no copies are used for longer than a second. */
-static struct kap_listed_alerts *shared(struct kap_topics *ts, int64_t now_ns)
+static struct kap_listed_alerts *ref_cached_list(struct kap_topics *ts, int64_t now_ns)
 {
     struct kap_listed_alerts *all = ts->table.listed;
     const int64_t age_ns = all ? now_ns - all->made_ns : INT64_MAX;
-    if (age_ns > KAP_S || (all->revision != ts->table.revision && (all->n <= LARGE || age_ns > SHARED_NS)))
+    if (age_ns > KAP_S ||
+        (all->revision != ts->table.revision && (all->n <= LARGE_LIST_ALERTS || age_ns > STALE_LIST_NS)))
         return NULL;
     atomic_fetch_add_explicit(&all->refs, 1, memory_order_relaxed);
     return all;
 }
 
-static struct kap_listed_alerts *all_alerts(struct kap_topics *ts)
+static struct kap_listed_alerts *get_all_alerts(struct kap_topics *ts)
 {
     kap_lock(&ts->lock);
-    struct kap_listed_alerts *known = shared(ts, kap_clock_mono(ts->opts.clock)), *all = known ? NULL : copy_all(ts);
+    struct kap_listed_alerts *cached = ref_cached_list(ts, kap_clock_mono(ts->opts.clock)),
+                             *all = cached ? NULL : copy_all(ts);
     kap_unlock(&ts->lock);
-    if (known)
-        return known;
+    if (cached)
+        return cached;
     for (struct copy *c = all->first; c; c = c->next)
-        decode(ts, c, all->arena);
+        decode_copy(ts, c, all->arena);
     all->made_ns = kap_clock_mono(ts->opts.clock);
     atomic_init(&all->refs, 2);
     kap_lock(&ts->lock);
-    known = ts->table.listed;
+    cached = ts->table.listed;
     ts->table.listed = all;
     kap_unlock(&ts->lock);
-    kap_listed_alerts_unref(known);
-    kap_alert_table_call_driver(ts); /* it frees the copies */
+    kap_listed_alerts_unref(cached);
+    kap_alert_table_wake_driver(ts); /* it frees the copies */
     return all;
 }
 
@@ -287,7 +291,7 @@ struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_
 void kap_listing_each(struct kap_listing *l, void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx)
 {
     if (!l->all)
-        l->all = all_alerts(l->ts);
+        l->all = get_all_alerts(l->ts);
     for (const struct copy *c = l->all->first; c; c = c->next)
         fn(ctx, &c->alert);
 }
@@ -301,11 +305,11 @@ const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct ka
         l->found = copies_new();
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, topic, id);
-    const size_t n = o && is_listed(o, now_ns) ? rows_of(ts, o, now_ns, rows) : 0;
+    const size_t n = o && is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
     struct copy *c = n ? add_copy(ts, l->found, rows, n) : NULL;
     kap_unlock(&ts->lock);
     if (c)
-        decode(ts, c, l->found->arena);
+        decode_copy(ts, c, l->found->arena);
     return c ? &c->alert : NULL;
 }
 

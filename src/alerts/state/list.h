@@ -38,7 +38,7 @@ struct kap_listed_alert {
     int64_t time_ns;                       /* of the latest event's data; so are the next three */
     int64_t open_ns, level_ns, ended_ns;   /* when it left OK, reached this level, and ended (0: it is open) */
     int64_t changed_ns;                    /* wall clock: when the level changed, in the last of its rows */
-    struct kap_alert_timestamps marks;
+    struct kap_alert_timestamps timestamps;
     const struct kap_tags *tags;
     struct kap_str name, message;
     struct kap_field *fields;
@@ -70,6 +70,6 @@ const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct ka
 /* Sets the members that an event has, which they borrow from it. */
 void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev);
 /* Appends the entries by which a silence names the alert, one for each topic. `like` has their flags. */
-void kap_listed_alert_name(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries);
+void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries);
 
 #endif

@@ -10,19 +10,19 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
-enum { EVENT_VERSION = 2, ROW_VERSION = 3 };
+enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3 };
 /* After a start, posted alerts that have expired get this time for a repetition. Prometheus repeats them each minute. */
-#define REPEATED_NS (120 * KAP_S)
+#define REPOST_GRACE_NS (120 * KAP_S)
 
-static void pack(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
+static void pack_row(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
 {
-    kap_buf_reset(&ts->packed);
+    kap_buf_reset(&ts->scratch);
     if (st->active_alert)
-        kap_active_alert_encode(st->active_alert, &ts->packed);
+        kap_active_alert_encode(st->active_alert, &ts->scratch);
     kap_buf_addc(out, ROW_VERSION);
-    kap_buf_addc(out, (char)st->sent);
-    kap_add_str(out, kap_buf_str(&ts->packed));
-    kap_buf_add(out, kap_state_event(ts, t, st));
+    kap_buf_addc(out, (char)st->sent_level);
+    kap_add_str(out, kap_buf_str(&ts->scratch));
+    kap_buf_add(out, kap_state_get_event(ts, t, st));
 }
 
 bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row, struct kap_buf *out)
@@ -31,7 +31,7 @@ bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row, struct 
     const struct kap_topic *t = kap_topics_find(ts, row.topic);
     const struct kap_state *st = t ? kap_state_find(t, row.id) : NULL;
     if (st)
-        pack(ts, t, st, out);
+        pack_row(ts, t, st, out);
     kap_unlock(&ts->lock);
     return st;
 }
@@ -49,7 +49,7 @@ void kap_topics_pack_open_rows(struct kap_topics *ts,
             if (st->level == KAP_LEVEL_OK)
                 continue;
             kap_buf_reset(&packed);
-            pack(ts, t, st, &packed);
+            pack_row(ts, t, st, &packed);
             fn(ctx, (struct kap_row_name){ kap_sym_str(t->name), kap_state_id(st) }, kap_buf_str(&packed));
         }
     }
@@ -58,33 +58,33 @@ void kap_topics_pack_open_rows(struct kap_topics *ts,
 
 void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out)
 {
-    kap_buf_addc(out, EVENT_VERSION);
+    kap_buf_addc(out, EVENT_ONLY_VERSION);
     kap_event_encode(ev, out);
 }
 
 struct parts {
-    bool has_cells; /* else they are to be made from the event */
-    enum kap_level sent;
-    struct kap_str cells, event;
+    bool is_complete; /* else they are to be made from the event */
+    enum kap_level sent_level;
+    struct kap_str active_alert, event;
 };
 
-static bool split(struct kap_str packed, struct parts *ret)
+static bool split_row(struct kap_str packed, struct parts *ret)
 {
     struct kap_reader r = { .in = packed };
     const uint8_t version = kap_get_byte(&r, "version");
-    *ret = (struct parts){ .has_cells = version == ROW_VERSION };
-    if (ret->has_cells) {
-        ret->sent = (enum kap_level)(kap_get_byte(&r, "level") & 3);
-        ret->cells = kap_get_bytes(&r, "cells");
+    *ret = (struct parts){ .is_complete = version == ROW_VERSION };
+    if (ret->is_complete) {
+        ret->sent_level = (enum kap_level)(kap_get_byte(&r, "level") & 3);
+        ret->active_alert = kap_get_bytes(&r, "cells");
     }
     ret->event = r.in;
-    return !r.bad && (version == EVENT_VERSION || version == ROW_VERSION);
+    return !r.bad && (version == EVENT_ONLY_VERSION || version == ROW_VERSION);
 }
 
-bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret)
+bool kap_packed_row_get_event(struct kap_str packed, struct kap_str *ret)
 {
     struct parts p;
-    const bool is_good = split(packed, &p);
+    const bool is_good = split_row(packed, &p);
     *ret = p.event;
     return is_good;
 }
@@ -93,10 +93,10 @@ bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
 {
     struct parts p;
     struct kap_event *ev;
-    if (!split(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
+    if (!split_row(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
         return false;
-    struct kap_active_alert *o = p.cells.n ? kap_active_alert_decode(p.cells) : NULL;
-    *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_timestamps_latest(&o->marks) : ev->time_ns };
+    struct kap_active_alert *o = p.active_alert.n ? kap_active_alert_decode(p.active_alert) : NULL;
+    *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_timestamps_latest(&o->timestamps) : ev->time_ns };
     kap_active_alert_free(o);
     kap_event_unref(ev);
     return true;
@@ -104,19 +104,19 @@ bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
 
 /* --- loading --- */
 
-struct kap_state *kap_table_put(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_active_alert *o, enum kap_level sent)
+struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                          struct kap_active_alert *o, enum kap_level sent)
 {
     struct kap_state *st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
     kap_active_alert_free(kap_row_detach(ts, st));
     if (o) {
         kap_row_attach(ts, t, st, o);
-        kap_row_changed(ts, o);
+        kap_row_note_change(ts, o);
     }
     return st;
 }
 
-static int64_t posted_end(const struct kap_event *ev)
+static int64_t get_posted_end(const struct kap_event *ev)
 {
     int64_t ends_ns = 1;
     for (size_t i = 0; i < ev->nfields; i++)
@@ -127,35 +127,35 @@ static int64_t posted_end(const struct kap_event *ev)
 
 /* The row gets the event without a decision. Its times of change are those of the data. Acknowledgements that exist apply to an
  * occurrence that is new here, as it is not known when that began. */
-static void convert(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev, int64_t wall_ns)
+static void rebuild_from_event(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev, int64_t wall_ns)
 {
-    const enum kap_level sent = ev->quiet ? ev->previous : ev->level;
+    const enum kap_level sent = ev->is_quiet ? ev->previous : ev->level;
     const int64_t at_ns = KAP_MIN(KAP_MAX(ev->time_ns, 1), wall_ns);
     struct kap_state *st = kap_state_find(t, ev->id);
     struct kap_active_alert *o = st ? st->active_alert : NULL;
     const bool is_new = !o, is_ok = ev->level == KAP_LEVEL_OK;
-    ev->rule = kap_alert_table_rule_of(t, ev);
+    ev->rule = kap_alert_table_get_rule(t, ev);
     if (o)
         kap_sources_prepare(ts, o, ev);
     st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
-    const bool owes_end = sent != KAP_LEVEL_OK && ev->recoverable;
+    const bool is_recovery_due = sent != KAP_LEVEL_OK && ev->recoverable;
     if (is_new && is_ok &&
-        (ev->previous == KAP_LEVEL_OK || (wall_ns - at_ns > KAP_LISTED_ENDED_S * KAP_S && !owes_end)))
+        (ev->previous == KAP_LEVEL_OK || (wall_ns - at_ns > KAP_LISTED_ENDED_S * KAP_S && !is_recovery_due)))
         return;
-    o = kap_row_active_alert(ts, t, st, ev->rule);
+    o = kap_row_ensure_active_alert(ts, t, st, ev->rule);
     if (is_new && ev->previous != KAP_LEVEL_OK) {
         struct kap_event before = kap_event_borrow(ev);
         before.level = ev->previous;
-        kap_sources_note(ts, o, &before, at_ns);
+        kap_sources_apply_event(ts, o, &before, at_ns);
         o->level_ns = o->open_ns;
     }
-    kap_sources_note(ts, o, ev, at_ns);
-    o->marks.began_ns = is_new ? 1 : o->marks.began_ns;
+    kap_sources_apply_event(ts, o, ev, at_ns);
+    o->timestamps.began_ns = is_new ? 1 : o->timestamps.began_ns;
     if (o->nsources && o->sources[0].expires_ns)
-        o->sources[0].expires_ns = posted_end(ev);
-    o->is_assumed = !is_ok || owes_end || !is_new;
-    o->assumed = is_ok && !owes_end ? KAP_LEVEL_OK : sent;
-    kap_row_changed(ts, o);
+        o->sources[0].expires_ns = get_posted_end(ev);
+    o->is_nflog_assumed = !is_ok || is_recovery_due || !is_new;
+    o->assumed_level = is_ok && !is_recovery_due ? KAP_LEVEL_OK : sent;
+    kap_row_note_change(ts, o);
 }
 
 struct loading {
@@ -163,36 +163,36 @@ struct loading {
     struct kap_topic *t;
     struct kap_event *ev;
     struct parts parts;
-    struct kap_active_alert *o; /* NULL: the row has none, or they are to be made */
-    enum kap_level level;       /* of the row that is replaced */
-    int64_t open_ns;            /* and when its problem began */
-    bool was_known;
+    struct kap_active_alert *alert; /* NULL: the row has none, or they are to be made */
+    enum kap_level old_level;       /* of the row that is replaced */
+    int64_t old_open_ns;            /* and when its problem began */
+    bool had_active_alert;
 };
 
 /* Takes the lock, if the row can be read. Cells that cannot be read are made from the event. */
 static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap_str packed)
 {
-    if (!l->ev && (!split(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
+    if (!l->ev && (!split_row(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
         return false;
     l->ev->topic = kap_arena_str(l->ev->arena, row.topic); /* release 0.2.0 has copied states between topics */
     l->ev->id = kap_arena_str(l->ev->arena, row.id);
-    l->o = l->parts.cells.n ? kap_active_alert_decode(l->parts.cells) : NULL;
-    l->parts.has_cells &= l->o || (l->parts.cells.n == 0 && l->ev->level == KAP_LEVEL_OK);
+    l->alert = l->parts.active_alert.n ? kap_active_alert_decode(l->parts.active_alert) : NULL;
+    l->parts.is_complete &= l->alert || (l->parts.active_alert.n == 0 && l->ev->level == KAP_LEVEL_OK);
     kap_lock(&l->ts->lock);
-    l->t = kap_topics_for_event(l->ts, row.topic);
+    l->t = kap_topics_get_for_event(l->ts, row.topic);
     const struct kap_active_alert *old = kap_row_find(l->ts, row.topic, row.id);
-    l->was_known = old != NULL;
-    l->level = old ? old->level : KAP_LEVEL_OK;
-    l->open_ns = old ? old->open_ns : 0;
+    l->had_active_alert = old != NULL;
+    l->old_level = old ? old->level : KAP_LEVEL_OK;
+    l->old_open_ns = old ? old->open_ns : 0;
     return true;
 }
 
-static void replace(struct loading *l, int64_t wall_ns)
+static void replace_row(struct loading *l, int64_t wall_ns)
 {
-    if (l->parts.has_cells)
-        (void)kap_table_put(l->ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
+    if (l->parts.is_complete)
+        (void)kap_alert_table_put_row(l->ts, l->t, l->ev, KAP_STEAL(l->alert), l->parts.sent_level);
     else
-        convert(l->ts, l->t, l->ev, wall_ns);
+        rebuild_from_event(l->ts, l->t, l->ev, wall_ns);
 }
 
 /* Releases the lock. */
@@ -202,24 +202,25 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
     struct kap_alert_change change;
     struct kap_state *st = kap_state_find(l->t, l->ev->id);
     struct kap_active_alert *o = st->active_alert;
-    const bool is_recent = o &&
-                           (o->level || wall_ns - kap_alert_timestamps_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
+    const bool is_recent = o && (o->level ||
+                                 wall_ns - kap_alert_timestamps_latest(&o->timestamps) <= KAP_LISTED_ENDED_S * KAP_S);
     const bool reports = o && o->worst &&
-                         (l->was_known ? o->level != l->level || o->open_ns != l->open_ns : is_recent) &&
+                         (l->had_active_alert ? o->level != l->old_level || o->open_ns != l->old_open_ns : is_recent) &&
                          kap_alert_table_describe_change(ts, o, l->ev, &change);
     if (o && !o->is_ended)
-        kap_row_wake(ts, o, 0);
-    if (l->level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK))
-        st->end = (uint16_t)++ts->table.ends;
+        kap_row_set_timer(ts, o, 0);
+    if (l->old_level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK))
+        st->end_count = (uint16_t)++ts->table.end_count;
     kap_rows_expire(ts, wall_ns);
     kap_unlock(&ts->lock);
     if (reports) {
         change.is_stored = true;
         kap_alert_changes_add(ts->opts.changes, &change);
-    } else if (!is_recent && !l->was_known && l->ev->previous != KAP_LEVEL_OK && ts->opts.store.past) {
-        ts->opts.store.past(ts->opts.store.ctx, l->ev);
+    } else if (!is_recent && !l->had_active_alert && l->ev->previous != KAP_LEVEL_OK &&
+               ts->opts.store.report_old_alert) {
+        ts->opts.store.report_old_alert(ts->opts.store.ctx, l->ev);
     }
-    kap_active_alert_free(l->o);
+    kap_active_alert_free(l->alert);
     kap_event_unref(l->ev);
 }
 
@@ -233,10 +234,10 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
     kap_unlock(&ts->lock);
 }
 
-static void allow_repetition(struct kap_alert_source *s, int64_t wall_ns)
+static void extend_expired_firing(struct kap_alert_source *s, int64_t wall_ns)
 {
     if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
-        s->expires_ns = wall_ns + REPEATED_NS;
+        s->expires_ns = wall_ns + REPOST_GRACE_NS;
 }
 
 void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk)
@@ -247,39 +248,39 @@ void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct 
         delete_row(ts, row);
     if (!begin_loading(&l, row, packed))
         return;
-    replace(&l, wall_ns);
+    replace_row(&l, wall_ns);
     const struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
-    for (size_t i = 0; o && (from_disk || !l.parts.has_cells) && i < o->nsources; i++)
-        allow_repetition(&o->sources[i], wall_ns);
+    for (size_t i = 0; o && (from_disk || !l.parts.is_complete) && i < o->nsources; i++)
+        extend_expired_firing(&o->sources[i], wall_ns);
     finish_loading(&l, wall_ns);
 }
 
-void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last)
+void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct kap_event *last)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     struct loading l = { .ts = ts, .ev = kap_event_ref(last) };
     (void)begin_loading(&l, (struct kap_row_name){ topic, last->id }, KAP_STR(""));
-    replace(&l, wall_ns);
+    replace_row(&l, wall_ns);
     finish_loading(&l, wall_ns);
 }
 
 /* --- merging --- */
 
-static void merge(struct loading *l, struct kap_state *st, struct kap_row_merge how)
+static void merge_with_state(struct loading *l, struct kap_state *st, struct kap_row_merge how)
 {
     struct kap_topics *ts = l->ts;
     if (how.is_newer) {
         struct kap_active_alert *ours = kap_row_detach(ts, st);
-        st = kap_table_put(ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
-        l->o = ours;
+        st = kap_alert_table_put_row(ts, l->t, l->ev, KAP_STEAL(l->alert), l->parts.sent_level);
+        l->alert = ours;
     }
-    if (!l->o || (how.is_newer && !how.both_changed))
+    if (!l->alert || (how.is_newer && !how.both_changed))
         return;
-    struct kap_active_alert *o = kap_row_active_alert(ts, l->t, st, l->o->rule);
-    kap_active_alert_merge(o, l->o, how.both_changed ? NULL : l->o);
+    struct kap_active_alert *o = kap_row_ensure_active_alert(ts, l->t, st, l->alert->rule);
+    kap_active_alert_merge(o, l->alert, how.both_changed ? NULL : l->alert);
     if (how.both_changed && how.has_delivered && !how.is_newer)
-        kap_active_alert_note_behind(o, l->o);
-    kap_row_changed(ts, o);
+        kap_active_alert_mark_uncertain(o, l->alert);
+    kap_row_note_change(ts, o);
 }
 
 bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
@@ -292,10 +293,10 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     if (kap_str_eq(kap_buf_str(&ours), packed) || (!is_known && !how.is_newer) || !begin_loading(&l, row, packed))
         return false;
     struct kap_state *st = kap_state_find(l.t, row.id);
-    if (st && l.parts.has_cells)
-        merge(&l, st, how);
+    if (st && l.parts.is_complete)
+        merge_with_state(&l, st, how);
     else if (!st || how.is_newer)
-        replace(&l, wall_ns);
+        replace_row(&l, wall_ns);
     if (how.has_delivered)
         kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert);
     finish_loading(&l, wall_ns);
@@ -315,14 +316,14 @@ bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, 
             r = kap_str_eq(kap_sym_str(o->nflog[i].handler), contact) ? &o->nflog[i] : r;
         if (!r)
             r = kap_nflog_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
-        r->level = r->confirmed = level;
+        r->level = r->confirmed_level = level;
         r->is_open = level != KAP_LEVEL_OK;
-        o->assumed = o->is_assumed ? o->assumed : o->state->sent;
-        o->is_assumed = true;
+        o->assumed_level = o->is_nflog_assumed ? o->assumed_level : o->state->sent_level;
+        o->is_nflog_assumed = true;
         r->result = KAP_RESULT_SENT;
-        r->shown = level == o->level ? KAP_RESULT_SENT : KAP_RESULT_NONE;
-        r->queued_ns = r->shown_ns = wall_ns;
-        kap_row_changed(ts, o);
+        r->listed_result = level == o->level ? KAP_RESULT_SENT : KAP_RESULT_NONE;
+        r->queued_ns = r->listed_result_ns = wall_ns;
+        kap_row_note_change(ts, o);
     }
     kap_unlock(&ts->lock);
     return o;
@@ -332,10 +333,10 @@ bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, i
 {
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
-    const bool converts = o && o->is_assumed && o->nsources == 1 && o->sources[0].expires_ns && ends_ns > 0;
+    const bool converts = o && o->is_nflog_assumed && o->nsources == 1 && o->sources[0].expires_ns && ends_ns > 0;
     if (converts) {
         o->sources[0].expires_ns = ends_ns;
-        allow_repetition(&o->sources[0], kap_clock_wall(ts->opts.clock));
+        extend_expired_firing(&o->sources[0], kap_clock_wall(ts->opts.clock));
     }
     kap_unlock(&ts->lock);
     return converts;

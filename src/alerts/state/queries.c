@@ -5,58 +5,59 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define UNKNOWN_NS KAP_MINUTE /* by then the table has the alert of a new silence, if there is one */
-#define MERGED_NS (10 * KAP_S)
+#define SILENCE_SETTLE_NS KAP_MINUTE /* by then the table has the alert of a new silence, if there is one */
+#define MERGE_SETTLE_NS (10 * KAP_S)
 
 /* --- the state with which a group begins --- */
 
-struct place {
+struct found_state {
     const struct kap_topic *topic;
     const struct kap_state *state;
     const struct kap_alert_source *source; /* NULL: the group has the state, and is OK or not known as a source */
 };
 
-static struct place find_in(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_lookup *who,
-                            uint64_t key)
+static struct found_state find_in_topic(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_lookup *who,
+                                        uint64_t key)
 {
     const struct kap_topic *t = topic.n ? kap_topics_find(ts, topic) : NULL;
     const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
     const struct kap_alert_source *s = st && st->active_alert ? kap_alert_source_find(st->active_alert, who->rule, key)
                                                               : NULL;
-    if (s || (st && kap_event_packed_is_of(kap_state_event(ts, t, st), who)))
-        return (struct place){ t, st, s };
-    return (struct place){ 0 };
+    if (s || (st && kap_encoded_event_is_of_group(kap_state_get_event(ts, t, st), who)))
+        return (struct found_state){ t, st, s };
+    return (struct found_state){ 0 };
 }
 
 /* The number of a node changes if another one is inserted above it. Rows of the present run belong to other nodes. */
-static struct place find_renumbered(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
+static struct found_state find_renumbered(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
 {
     const struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_row_next_of_task(ts, who->task, who->id, &at));) {
         const struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
         if (s && kap_topic_is_anonymous(kap_sym_str(o->topic->name)) &&
             !kap_str_eq(kap_rule_read(s->rule).run, who->run))
-            return (struct place){ o->topic, o->state, s };
+            return (struct found_state){ o->topic, o->state, s };
     }
-    return (struct place){ 0 };
+    return (struct found_state){ 0 };
 }
 
-static struct kap_event_state state_at(struct kap_topics *ts, struct place at, struct kap_str run)
+static struct kap_event_state read_found_state(struct kap_topics *ts, struct found_state at, struct kap_str run)
 {
-    struct kap_event_state ret = kap_state_view(at.state, NULL);
-    struct kap_str its_run;
+    struct kap_event_state ret = kap_state_summarize(at.state, NULL);
+    struct kap_str state_run;
     const struct kap_active_alert *o = at.state->active_alert;
     if (at.source) {
         ret.level = at.source->level;
         ret.time_ns = at.source->time_ns;
     }
-    const struct kap_str packed = kap_state_event(ts, at.topic, at.state);
-    ret.is_of_run = kap_event_packed_run(packed, &its_run) && kap_str_eq(its_run, run);
-    ret.raised_ns = (int64_t)kap_event_packed_sequence(packed);
-    ret.end = at.state->end;
+    const struct kap_str encoded = kap_state_get_event(ts, at.topic, at.state);
+    ret.is_of_run = kap_encoded_event_get_run(encoded, &state_run) && kap_str_eq(state_run, run);
+    ret.raised_ns = (int64_t)kap_encoded_event_get_sequence(encoded);
+    ret.end_count = at.state->end_count;
     if (ret.level == KAP_LEVEL_OK || !o)
         return ret;
-    struct kap_event *ev = at.source ? kap_alert_source_event(ts, o, at.source) : kap_row_event(o, packed);
+    struct kap_event *ev = at.source ? kap_alert_source_decode_event(ts, o, at.source)
+                                     : kap_row_decode_event(o, encoded);
     ret.duration_ns = ev ? ev->duration_ns : 0;
     ret.raised_ns = ev ? (int64_t)ev->sequence : 0;
     kap_event_unref(ev);
@@ -74,45 +75,45 @@ static bool has_earlier_rows(struct kap_topics *ts, const struct kap_alert_looku
     return false;
 }
 
-bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
-                        bool *ret_continues)
+bool kap_topics_restore_group(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
+                              bool *ret_continues)
 {
     kap_lock(&ts->lock);
-    const uint64_t key = ts->table.nopen ? kap_alert_source_key(who->task, who->group) : 0;
-    const struct place own = find_in(ts, who->anonymous, who, key);
-    struct place found = own.state ? own : find_in(ts, who->named, who, key);
+    const uint64_t key = ts->table.nopen ? kap_alert_source_make_key(who->task, who->group) : 0;
+    const struct found_state own = find_in_topic(ts, who->anonymous, who, key);
+    struct found_state found = own.state ? own : find_in_topic(ts, who->named, who, key);
     if (!found.state && key)
         found = find_renumbered(ts, who, key);
     if (found.state)
-        *ret = state_at(ts, found, who->run);
+        *ret = read_found_state(ts, found, who->run);
     *ret_continues = key && (has_earlier_rows(ts, who, key) || (found.source && who->anonymous.n && !own.state));
     kap_unlock(&ts->lock);
     return found.state;
 }
 
-int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_lookup *who)
+int64_t kap_topics_get_earlier_run_time(struct kap_topics *ts, const struct kap_alert_lookup *who)
 {
-    const uint64_t key = kap_alert_source_key(who->task, who->group);
+    const uint64_t key = kap_alert_source_make_key(who->task, who->group);
     const struct kap_active_alert *o;
     int64_t last_ns = INT64_MIN;
     kap_lock(&ts->lock);
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
         const struct kap_alert_source *s = o->is_published ? NULL : kap_alert_source_find(o, who->rule, key);
-        if (s && kap_alert_source_awaits(s, who->rule))
+        if (s && kap_alert_source_is_of_old_run(s, who->rule))
             last_ns = KAP_MAX(last_ns, s->time_ns);
     }
     kap_unlock(&ts->lock);
     return last_ns;
 }
 
-const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts)
+const _Atomic uint32_t *kap_topics_get_end_counter(const struct kap_topics *ts)
 {
-    return &ts->table.ends;
+    return &ts->table.end_count;
 }
 
 /* --- for `aggregate` --- */
 
-enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row)
+enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_name row)
 {
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
@@ -124,7 +125,8 @@ enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row)
 static bool was_sent(const struct kap_active_alert *o, const void *options)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
-        const struct kap_handler *h = o->nflog[i].is_open ? kap_topic_handler(o->topic, o->nflog[i].handler) : NULL;
+        const struct kap_handler *h = o->nflog[i].is_open ? kap_topic_find_handler(o->topic, o->nflog[i].handler)
+                                                          : NULL;
         if (h && h->options == options)
             return true;
     }
@@ -140,7 +142,7 @@ void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const voi
     for (size_t i = 0; t && (st = kap_table_next(&t->states, &i));) {
         if (!st->active_alert || !was_sent(st->active_alert, options))
             continue;
-        struct kap_event *ev = kap_row_event(st->active_alert, kap_row_shown_bytes(ts, st->active_alert));
+        struct kap_event *ev = kap_row_decode_event(st->active_alert, kap_row_get_representative(ts, st->active_alert));
         fn(ctx, ev);
         kap_event_unref(ev);
     }
@@ -149,16 +151,16 @@ void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const voi
 
 /* --- silences --- */
 
-bool kap_topics_alert_timestamps(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_timestamps *ret)
+bool kap_topics_get_timestamps(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_timestamps *ret)
 {
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
-    *ret = o ? o->marks : (struct kap_alert_timestamps){ 0 };
+    *ret = o ? o->timestamps : (struct kap_alert_timestamps){ 0 };
     kap_unlock(&ts->lock);
     return o;
 }
 
-static const struct kap_active_alert *moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
+static const struct kap_active_alert *find_moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
 {
     if (!kap_topic_is_anonymous(a->topic))
         return NULL;
@@ -172,19 +174,19 @@ static const struct kap_active_alert *moved_row(struct kap_topics *ts, const str
 
 /* A row that has not changed since the silence was made may be older than what its author has seen. One that has just begun
  * may be the same occurrence, accepted again from a joining member: the merge of the rows then corrects its beginning. */
-bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s)
+bool kap_topics_is_silence_over(struct kap_topics *ts, const struct kap_silence *s)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
-    const bool is_old = wall_ns - s->created_ns > UNKNOWN_NS;
+    const bool is_old = wall_ns - s->created_ns > SILENCE_SETTLE_NS;
     bool have_ended = s->until_ok && s->nalerts;
     kap_lock(&ts->lock);
     for (size_t i = 0; i < s->nalerts && have_ended; i++) {
         const struct kap_active_alert *o = kap_row_find(ts, s->alerts[i].topic, s->alerts[i].event);
         const int64_t seen_ns = kap_silence_seen_ns(s, i);
-        o = o ? o : moved_row(ts, &s->alerts[i]);
+        o = o ? o : find_moved_row(ts, &s->alerts[i]);
         have_ended = o && o->level != KAP_LEVEL_OK
-                         ? o->marks.began_ns > seen_ns && wall_ns - o->marks.began_ns > MERGED_NS
-                         : is_old || (o && kap_alert_timestamps_latest(&o->marks) > seen_ns);
+                         ? o->timestamps.began_ns > seen_ns && wall_ns - o->timestamps.began_ns > MERGE_SETTLE_NS
+                         : is_old || (o && kap_alert_timestamps_latest(&o->timestamps) > seen_ns);
     }
     kap_unlock(&ts->lock);
     return have_ended;
@@ -202,7 +204,8 @@ static bool is_named_before(const struct kap_steps *steps, size_t step, struct k
 }
 
 /* A person is notified once in a round, unless the step is there to repeat that. */
-static struct kap_step_people new_people(const struct kap_steps *steps, size_t step, struct kap_step_person *buffer)
+static struct kap_step_people select_new_people(const struct kap_steps *steps, size_t step,
+                                                struct kap_step_person *buffer)
 {
     const struct kap_step_people *all = &steps->v[step];
     struct kap_step_people ret = *all;
@@ -219,14 +222,15 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     kap_lock(&ts->lock);
-    const struct kap_steps *steps = e->is_paused ? NULL : kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    const struct kap_steps *steps = e->is_paused ? NULL
+                                                 : kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
     int64_t at_ns = !steps ? 0 : e->step ? e->step_ns : e->round_ns + steps->v[0].after_ns;
     if (steps && e->step == 0 && at_ns > wall_ns)
         fn(ctx, &(struct kap_next_step){ 0, at_ns, &steps->v[0] });
     for (uint32_t i = e->step + 1; steps && i < steps->n; i++) {
         at_ns += steps->v[i].after_ns - steps->v[i - 1].after_ns;
         KAP_AUTO_FREE struct kap_step_person *buffer = KAP_ARRAY(struct kap_step_person, steps->v[i].n + 1);
-        const struct kap_step_people people = new_people(steps, i, buffer);
+        const struct kap_step_people people = select_new_people(steps, i, buffer);
         fn(ctx, &(struct kap_next_step){ i, at_ns, &people });
     }
     kap_unlock(&ts->lock);
@@ -237,7 +241,7 @@ struct unreached {
     struct kap_map *all;
 };
 
-static void count(struct unreached *u, const struct kap_active_alert *o, int why, const struct kap_sym *name)
+static void count_unreached(struct unreached *u, const struct kap_active_alert *o, int why, const struct kap_sym *name)
 {
     const void *key[] = { o->topic->name, name, why == KAP_UNREACHED_REFUSED ? NULL : u };
     struct kap_unreached_alerts *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
@@ -252,12 +256,12 @@ static void count(struct unreached *u, const struct kap_active_alert *o, int why
 }
 
 /* Whether a destination in any topic of the alert has accepted its level, or may still. */
-static bool reaches_any(const struct kap_topics *ts, const struct kap_active_alert *o)
+static bool reaches_any_destination(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     const struct kap_active_alert *row;
     for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));)
         for (size_t i = 0; i < row->nflog_count; i++)
-            if (row->nflog[i].confirmed == row->level || kap_nflog_is_pending(&row->nflog[i]))
+            if (row->nflog[i].confirmed_level == row->level || kap_nflog_is_pending(&row->nflog[i]))
                 return true;
     return false;
 }
@@ -265,22 +269,24 @@ static bool reaches_any(const struct kap_topics *ts, const struct kap_active_ale
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (kap_row_is_unmatched(ts, o, wall_ns))
-        count(u, o, KAP_UNREACHED_UNMATCHED, kap_sym_c(""));
+        count_unreached(u, o, KAP_UNREACHED_UNMATCHED, kap_sym_c(""));
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
-        if (h && r->confirmed != o->level &&
-            (h->varies || kap_handler_has_groups(h) || h->destination.address == r->destination.address) &&
-            !reaches_any(ts, o))
-            count(u, o, KAP_UNREACHED_REFUSED, r->handler);
+        const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_find_handler(o->topic, r->handler)
+                                                                      : NULL;
+        if (h && r->confirmed_level != o->level &&
+            (h->has_option_templates || kap_handler_has_groups(h) ||
+             h->destination.address == r->destination.address) &&
+            !reaches_any_destination(ts, o))
+            count_unreached(u, o, KAP_UNREACHED_REFUSED, r->handler);
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
         if (e->reached_nobody)
-            count(u, o,
-                  kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns) ? KAP_UNREACHED_PEOPLE
-                                                                              : KAP_UNREACHED_NO_SCHEDULE,
-                  e->schedule);
+            count_unreached(u, o,
+                            kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns) ? KAP_UNREACHED_PEOPLE
+                                                                                            : KAP_UNREACHED_NO_SCHEDULE,
+                            e->schedule);
     }
 }
 
@@ -302,7 +308,7 @@ void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, cons
     kap_map_free(u.all);
 }
 
-void kap_unreached_text(const struct kap_unreached_alerts *u, struct kap_buf *out)
+void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_buf *out)
 {
     if (u->why == KAP_UNREACHED_REFUSED)
         kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
@@ -318,16 +324,16 @@ void kap_unreached_text(const struct kap_unreached_alerts *u, struct kap_buf *ou
     kap_buf_addf(out, " in topic %.*s", KAP_STR_ARG(u->topic));
 }
 
-bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task)
+bool kap_topics_has_due_recoveries(struct kap_topics *ts, struct kap_str task)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };
     const struct kap_active_alert *o;
-    bool owes = false;
+    bool has_due = false;
     kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
     kap_lock(&ts->lock);
-    for (size_t i = 0; !owes && (o = kap_table_next(&ts->table.by_alert, &i));)
-        owes = (o->is_pinned || o->is_assumed) && !o->is_ended &&
-               kap_str_has_prefix(kap_sym_str(o->topic->name), kap_buf_str(&prefix));
+    for (size_t i = 0; !has_due && (o = kap_table_next(&ts->table.by_alert, &i));)
+        has_due = (o->has_pinned || o->is_nflog_assumed) && !o->is_ended &&
+                  kap_str_has_prefix(kap_sym_str(o->topic->name), kap_buf_str(&prefix));
     kap_unlock(&ts->lock);
-    return owes;
+    return has_due;
 }

@@ -8,56 +8,58 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define LOOK_NS (250 * KAP_MS) /* how often silences and schedules are asked for changes, while any row is open */
+#define DEFINITION_POLL_NS \
+    (250 * KAP_MS) /* how often silences and schedules are asked for changes, while any row is open */
 enum {
-    AT_ONCE = 1000, /* rows that are reviewed before the driver does other work */
-    ELDERS = 8,
+    BATCH_ROWS = 1000, /* rows that are reviewed before the driver does other work */
+    EARLIER_ALERTS_MAX = 8,
 };
 
 /* --- timers --- */
 
-static int by_time(const void *a, const void *b)
+static int compare_timers(const void *a, const void *b)
 {
     const struct kap_active_alert *x = a, *y = b;
     if (x->wake_ns != y->wake_ns)
         return x->wake_ns < y->wake_ns ? -1 : 1;
-    const int64_t x_ns = kap_alert_timestamps_latest(&x->marks), y_ns = kap_alert_timestamps_latest(&y->marks);
+    const int64_t x_ns = kap_alert_timestamps_latest(&x->timestamps),
+                  y_ns = kap_alert_timestamps_latest(&y->timestamps);
     return x_ns < y_ns ? -1 : x_ns > y_ns;
 }
 
-static void moved(void *item, size_t index)
+static void on_timer_moved(void *item, size_t index)
 {
-    ((struct kap_active_alert *)item)->timer = (uint32_t)index + 1;
+    ((struct kap_active_alert *)item)->timer_slot = (uint32_t)index + 1;
 }
 
 void kap_alert_table_timers_init(struct kap_topics *ts)
 {
-    kap_heap_init(&ts->table.timers, by_time, moved);
+    kap_heap_init(&ts->table.timers, compare_timers, on_timer_moved);
 }
 
-void kap_row_sleep(struct kap_topics *ts, struct kap_active_alert *o)
+void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o)
 {
-    if (o->timer)
-        (void)kap_heap_remove(&ts->table.timers, o->timer - 1);
-    o->timer = 0;
+    if (o->timer_slot)
+        (void)kap_heap_remove(&ts->table.timers, o->timer_slot - 1);
+    o->timer_slot = 0;
 }
 
-void kap_row_wake(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
+void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
 {
-    if (!ts->table.leads || at_ns == INT64_MAX || (o->timer && o->wake_ns <= at_ns))
+    if (!ts->table.is_leader || at_ns == INT64_MAX || (o->timer_slot && o->wake_ns <= at_ns))
         return;
-    kap_row_sleep(ts, o);
+    kap_row_cancel_timer(ts, o);
     o->wake_ns = at_ns;
     kap_heap_push(&ts->table.timers, o);
 }
 
-void kap_topic_changed(struct kap_topics *ts, struct kap_topic *t)
+void kap_topic_mark_changed(struct kap_topics *ts, struct kap_topic *t)
 {
-    t->changed_for = ts->table.rounds + 1;
+    t->reconcile_in_scan = ts->table.scan_count + 1;
     ts->table.topics_changed = true;
 }
 
-void kap_alert_table_call_driver(struct kap_topics *ts)
+void kap_alert_table_wake_driver(struct kap_topics *ts)
 {
     if (ts->opts.driver.wake)
         ts->opts.driver.wake(ts->opts.driver.ctx);
@@ -74,10 +76,10 @@ struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap
     return &all->v[all->n++];
 }
 
-void kap_effects_changed(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o)
+void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o)
 {
-    kap_row_changed(ts, o);
-    kap_effects_add(all, KAP_EFFECT_CHANGED, kap_row_name_of(o))->time_ns = o->state->time_ns;
+    kap_row_note_change(ts, o);
+    kap_effects_add(all, KAP_EFFECT_CHANGED, kap_row_get_name(o))->time_ns = o->state->time_ns;
 }
 
 static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
@@ -91,8 +93,8 @@ static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
         d->changed(d->ctx, e->row, e->time_ns);
     } else if (e->kind == KAP_EFFECT_RAISE && d->raise) {
         d->raise(d->ctx, e->ev);
-    } else if (e->kind == KAP_EFFECT_COVER && d->cover) {
-        d->cover(d->ctx, e->row, e->by, e->note, e->time_ns);
+    } else if (e->kind == KAP_EFFECT_COPY_ACK && d->copy_acknowledgement) {
+        d->copy_acknowledgement(d->ctx, e->row, e->by, e->note, e->time_ns);
     }
 }
 
@@ -110,35 +112,35 @@ void kap_effects_run(struct kap_topics *ts, struct kap_effects *all)
 
 /* --- one row --- */
 
-struct kap_event *kap_reconcile_latest(struct kap_reconcile *v)
+struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v)
 {
     if (!v->latest)
-        v->latest = kap_row_event(v->o, kap_state_event(v->ts, v->o->topic, v->o->state));
+        v->latest = kap_row_decode_event(v->alert, kap_state_get_event(v->ts, v->alert->topic, v->alert->state));
     return v->latest;
 }
 
-struct kap_event *kap_reconcile_shown(struct kap_reconcile *v)
+struct kap_event *kap_reconcile_get_representative(struct kap_reconcile *v)
 {
-    if (v->o->state->level == v->o->level)
-        return kap_reconcile_latest(v);
-    if (!v->shown)
-        v->shown = kap_row_event(v->o, kap_row_shown_bytes(v->ts, v->o));
-    v->shown->level = v->o->level;
-    return v->shown;
+    if (v->alert->state->level == v->alert->level)
+        return kap_reconcile_get_latest(v);
+    if (!v->representative)
+        v->representative = kap_row_decode_event(v->alert, kap_row_get_representative(v->ts, v->alert));
+    v->representative->level = v->alert->level;
+    return v->representative;
 }
 
-unsigned kap_reconcile_holds(struct kap_reconcile *v)
+unsigned kap_reconcile_get_mutes(struct kap_reconcile *v)
 {
-    if (!v->has_holds)
-        v->holds = kap_due_holds(v->ts, v->o, kap_reconcile_shown(v), v->now_ns);
-    v->has_holds = true;
-    return v->holds;
+    if (!v->has_cached_mutes)
+        v->mutes = kap_due_get_mutes(v->ts, v->alert, kap_reconcile_get_representative(v), v->now_ns);
+    v->has_cached_mutes = true;
+    return v->mutes;
 }
 
 void kap_reconcile_done(struct kap_reconcile *v)
 {
     kap_event_unref(v->latest);
-    kap_event_unref(v->shown);
+    kap_event_unref(v->representative);
 }
 
 /* Calls fn for each time in the cells that is compared with the clock or with another one of them. */
@@ -148,13 +150,14 @@ static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, i
         fn(&o->nflog[i].queued_ns, ctx);
     for (size_t i = 0; i < o->nescalations; i++) {
         struct kap_escalation *e = &o->escalations[i];
-        int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->covered_ns };
+        int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->ack_copied_ns };
         for (size_t k = 0; k < KAP_COUNT(times); k++)
             fn(times[k], ctx);
     }
 }
 
-static void note_latest(int64_t *time_ns, int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
+static void update_latest(int64_t *time_ns,
+                          int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
 {
     *latest_ns = KAP_MAX(*latest_ns, *time_ns);
 }
@@ -169,7 +172,7 @@ static void move_back(int64_t *time_ns, int64_t *by_ns) /* NOLINT(readability-no
 static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
 {
     int64_t latest_ns = 0;
-    each_time(o, note_latest, &latest_ns);
+    each_time(o, update_latest, &latest_ns);
     int64_t by_ns = latest_ns - now_ns + 1;
     if (by_ns > 0)
         each_time(o, move_back, &by_ns);
@@ -178,7 +181,7 @@ static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
 static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *out)
 {
     kap_buf_reset(out);
-    kap_buf_addc(out, (char)o->state->sent);
+    kap_buf_addc(out, (char)o->state->sent_level);
     kap_decisions_encode(o, out);
 }
 
@@ -194,72 +197,75 @@ static void log_decisions(struct kap_reconcile *v)
         if (e->kind != KAP_EFFECT_NOTIFY || !d->has_followers || !d->has_followers(d->ctx))
             continue;
         kap_buf_reset(&ts->table.after);
-        kap_alert_table_note_of_reconcile(v->o, e, &ts->table.after);
+        kap_alert_table_write_note(v->alert, e, &ts->table.after);
         e->note = kap_arena_str(v->effects->arena, kap_buf_str(&ts->table.after));
     }
-    encode_decisions(v->o, &ts->table.after);
+    encode_decisions(v->alert, &ts->table.after);
     if (is_logged)
-        kap_row_changed(ts, v->o);
+        kap_row_note_change(ts, v->alert);
     else if (!kap_str_eq(kap_buf_str(&ts->table.before), kap_buf_str(&ts->table.after)))
-        kap_effects_changed(ts, v->effects, v->o);
+        kap_effects_add_change(ts, v->effects, v->alert);
 }
 
-static void reconcile(struct kap_reconcile *v)
+static void reconcile_row(struct kap_reconcile *v)
 {
-    kap_row_sleep(v->ts, v->o);
-    encode_decisions(v->o, &v->ts->table.before);
-    move_times_back(v->o, v->now_ns);
-    if (v->o->is_assumed)
-        kap_due_assume(v);
+    kap_row_cancel_timer(v->ts, v->alert);
+    encode_decisions(v->alert, &v->ts->table.before);
+    move_times_back(v->alert, v->now_ns);
+    if (v->alert->is_nflog_assumed)
+        kap_due_assume_nflog(v);
     kap_due_reconcile(v);
     kap_escalation_reconcile(v);
     kap_storm_reconcile(v, v->effects->n > 0);
     kap_acknowledgement_reconcile(v);
     log_decisions(v);
     kap_tasks_reconcile(v);
-    kap_row_wake(v->ts, v->o, KAP_MAX(v->wake_ns, v->now_ns + 1));
+    kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
     kap_reconcile_done(v);
 }
 
 /* What only the driver knows of a row. It is asked without the lock, so the row is found again afterwards. */
-static void ask_driver(struct kap_reconcile *v, struct kap_arena *arena, struct kap_row_name elders[ELDERS])
+static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
+                         struct kap_row_name earlier[EARLIER_ALERTS_MAX])
 {
     struct kap_topics *ts = v->ts;
     const struct kap_alert_table_driver *d = &ts->opts.driver;
-    const bool recalls = d->recall && kap_topic_lacks_script(v->o->topic, kap_rule_read(v->o->rule).run);
-    const bool asks = d->elders && kap_escalation_asks_for_elders(v->o, v->now_ns);
-    const bool may_storm = d->storm && (v->o->nescalations || v->o->storm);
-    if (!recalls && !asks && !may_storm)
+    const bool needs_inlines = d->load_inlines &&
+                               kap_topic_lacks_inlines(v->alert->topic, kap_rule_read(v->alert->rule).run);
+    const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
+    const bool needs_storm = d->find_storm && (v->alert->nescalations || v->alert->storm_key);
+    if (!needs_inlines && !needs_incident && !needs_storm)
         return;
     struct kap_listed_alert alert;
-    kap_listed_alert_facts(&alert, v->o);
-    alert.id = kap_arena_str(arena, kap_state_id(v->o->state));
+    kap_listed_alert_init(&alert, v->alert);
+    alert.id = kap_arena_str(arena, kap_state_id(v->alert->state));
     kap_unlock(&ts->lock);
-    if (recalls)
-        d->recall(d->ctx, kap_sym_str(alert.topics[0]));
-    v->elders = elders;
-    v->nelders = asks ? d->elders(d->ctx, &alert, arena, elders, ELDERS) : 0;
-    if (may_storm)
-        v->storm = d->storm(d->ctx, &alert);
+    if (needs_inlines)
+        d->load_inlines(d->ctx, kap_sym_str(alert.topics[0]));
+    v->earlier_alerts = earlier;
+    v->nearlier_alerts = needs_incident ? d->find_earlier_alerts(d->ctx, &alert, arena, earlier, EARLIER_ALERTS_MAX)
+                                        : 0;
+    if (needs_storm)
+        v->storm = d->find_storm(d->ctx, &alert);
     kap_lock(&ts->lock);
-    v->o = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
+    v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
 }
 
 /* False: no row is due. */
 static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
 {
     struct kap_effects effects = { 0 };
-    struct kap_row_name elders[ELDERS];
+    struct kap_row_name earlier[EARLIER_ALERTS_MAX];
     struct kap_reconcile v = {
         .ts = ts, .effects = &effects, .now_ns = kap_clock_wall(ts->opts.clock), .wake_ns = INT64_MAX
     };
     kap_lock(&ts->lock);
-    v.o = kap_heap_peek(&ts->table.timers);
-    const bool is_due = v.o && v.o->wake_ns <= v.now_ns;
+    v.alert = kap_heap_peek(&ts->table.timers);
+    const bool is_due = v.alert && v.alert->wake_ns <= v.now_ns;
     if (is_due)
-        ask_driver(&v, arena, elders);
-    if (is_due && v.o)
-        reconcile(&v);
+        query_driver(&v, arena, earlier);
+    if (is_due && v.alert)
+        reconcile_row(&v);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);
     return is_due;
@@ -283,86 +289,87 @@ static size_t reconcile_next_group(struct kap_topics *ts)
 /* --- which rows --- */
 
 struct causes {
-    bool all, holds, inhibition, schedules;
+    bool all, silences, inhibition, schedules;
 };
 
 /* Whether the beginning or the end of a hold may change what is owed. */
-static bool waits_for_holds(const struct kap_active_alert *o)
+static bool depends_on_muting(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].is_behind || o->nflog[i].is_unsure || o->nflog[i].result == KAP_RESULT_REFUSED)
+        if (o->nflog[i].is_out_of_date || o->nflog[i].is_uncertain || o->nflog[i].result == KAP_RESULT_REFUSED)
             return true;
     const struct kap_handler *h;
     for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
         if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h))
             return true;
-    return o->nescalations || o->state->sent != o->state->level;
+    return o->nescalations || o->state->sent_level != o->state->level;
 }
 
 /* An inhibited alert often ends with the same data as its inhibitor. That end has to arrive before the alert counts as owed, and
  * as an event with a category it waits on its way. */
-static void wake_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
+static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     struct kap_active_alert *o;
-    if (!c.all && !c.holds && !c.inhibition && !c.schedules && !table->topics_changed)
+    if (!c.all && !c.silences && !c.inhibition && !c.schedules && !table->topics_changed)
         return;
-    table->rounds++;
+    table->scan_count++;
     for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
-        const bool is_held = c.holds && waits_for_holds(o);
-        const bool has_people = c.schedules && (o->nescalations || o->is_pinned);
-        if (is_held || (!o->is_ended && (c.all || has_people || o->topic->changed_for == table->rounds)))
-            kap_row_wake(ts, o, 0);
-        else if (c.inhibition && o->has_category && waits_for_holds(o))
-            kap_row_wake(ts, o, wall_ns + 2 * KAP_INHIBITOR_NS);
+        const bool is_affected_by_silences = c.silences && depends_on_muting(o);
+        const bool has_people = c.schedules && (o->nescalations || o->has_pinned);
+        if (is_affected_by_silences ||
+            (!o->is_ended && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
+            kap_row_set_timer(ts, o, 0);
+        else if (c.inhibition && o->has_category && depends_on_muting(o))
+            kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
     }
     table->topics_changed = false;
 }
 
 /* A silence of one row may hold all rows of its alert. If the row was moved, it is not found by its name. */
-static void wake_alert(void *ctx, struct kap_str topic, struct kap_str id)
+static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_topics *ts = ctx;
     struct kap_active_alert *other, *o = kap_row_find(ts, topic, id);
     for (size_t at = 0; o && (other = kap_row_next_of_alert(ts, o, &at));)
-        if (waits_for_holds(other))
-            kap_row_wake(ts, other, 0);
+        if (depends_on_muting(other))
+            kap_row_set_timer(ts, other, 0);
     if (o || !kap_topic_is_anonymous(topic))
         return;
     const char *task = topic.p + strlen("main:"), *colon = memchr(task, ':', topic.n - strlen("main:"));
     for (size_t at = 0; (other = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), id, &at));)
-        kap_row_wake(ts, other, 0);
+        kap_row_set_timer(ts, other, 0);
 }
 
-static void note_causes(struct kap_topics *ts, int64_t wall_ns)
+static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
-    struct causes c = { .all = !table->leads || wall_ns < table->ran_ns - KAP_S, /* or the clock was set back */
+    struct causes c = { .all = !table->is_leader || wall_ns < table->ran_ns - KAP_S, /* or the clock was set back */
                         .inhibition = table->inhibition_changed,
-                        .schedules = revision != table->reviewed_revision };
+                        .schedules = revision != table->scanned_revision };
     if (c.all) {
         kap_escalation_forget_steps(ts);
         kap_groups_forget_all(ts);
     }
-    table->leads = true;
+    table->is_leader = true;
     table->ran_ns = wall_ns;
     table->inhibition_changed = false;
-    table->reviewed_revision = revision;
-    c.holds = ts->opts.silences && kap_silences_changes(ts->opts.silences, wall_ns, wake_alert, ts);
-    wake_rows(ts, c, wall_ns);
+    table->scanned_revision = revision;
+    c.silences = ts->opts.silences && kap_silences_take_changes(ts->opts.silences, wall_ns, on_silence_changed, ts);
+    schedule_affected_rows(ts, c, wall_ns);
 }
 
-void kap_topics_follows(struct kap_topics *ts)
+void kap_topics_stop_leading(struct kap_topics *ts)
 {
     struct kap_active_alert *o;
-    if (!ts->table.leads) /* only this thread changes it */
+    if (!ts->table.is_leader) /* only this thread changes it */
         return;
     kap_lock(&ts->lock);
     while ((o = kap_heap_peek(&ts->table.timers)))
-        kap_row_sleep(ts, o);
+        kap_row_cancel_timer(ts, o);
     kap_groups_forget_all(ts);
-    ts->table.leads = false;
+    ts->table.is_leader = false;
     kap_unlock(&ts->lock);
 }
 
@@ -375,26 +382,26 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     kap_rows_expire(ts, wall_ns);
     struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
     if (decides)
-        note_causes(ts, wall_ns);
+        check_for_changes(ts, wall_ns);
     const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
     const bool has_due = decides && ((first && first->wake_ns <= wall_ns) || kap_groups_get_deadline(ts) <= wall_ns);
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(old);
     KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
-    for (int n = 0; has_due && n < AT_ONCE && reconcile_next(ts, arena); n++)
+    for (int n = 0; has_due && n < BATCH_ROWS && reconcile_next(ts, arena); n++)
         continue;
-    for (size_t n = 0, rows = has_due; rows && n < AT_ONCE; n += rows)
+    for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows)
         rows = reconcile_next_group(ts);
     kap_lock(&ts->lock);
     const struct kap_alert_table *table = &ts->table;
     first = decides ? kap_heap_peek(&table->timers) : NULL;
-    next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_expire_at(ts)), first ? first->wake_ns : INT64_MAX);
+    next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_get_next_expiry(ts)), first ? first->wake_ns : INT64_MAX);
     if (decides)
         next_ns = KAP_MIN(next_ns, kap_groups_get_deadline(ts));
     if (table->listed)
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
-    if (table->leads && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))
-        next_ns = KAP_MIN(next_ns, wall_ns + LOOK_NS);
+    if (table->is_leader && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))
+        next_ns = KAP_MIN(next_ns, wall_ns + DEFINITION_POLL_NS);
     if (decides && (table->topics_changed || table->inhibition_changed))
         next_ns = wall_ns;
     kap_unlock(&ts->lock);

@@ -17,7 +17,7 @@ static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
 static bool is_responsible(const struct kap_handler *h, const struct kap_event *ev)
 {
     struct kap_event first = kap_event_borrow(ev);
-    first.previous = first.before = KAP_LEVEL_OK;
+    first.previous = first.level_before = KAP_LEVEL_OK;
     return !h->disabled && would_match(h, &first);
 }
 
@@ -35,7 +35,7 @@ static const struct kap_handler *find_responsible(const struct kap_topic *t, con
 /* Receipts decide about recoveries. A quiet one has no receipt, and only updates the state of other topics. */
 bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev)
 {
-    return ev->level == KAP_LEVEL_OK ? ev->quiet : !find_responsible(t, ev);
+    return ev->level == KAP_LEVEL_OK ? ev->is_quiet : !find_responsible(t, ev);
 }
 
 bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
@@ -58,26 +58,26 @@ bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_hand
 static bool was_sent(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].is_open && o->nflog[i].confirmed >= o->level)
+        if (o->nflog[i].is_open && o->nflog[i].confirmed_level >= o->level)
             return true;
     return false;
 }
 
 bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o)
 {
-    bool has_receipt = false;
-    if (o->state->level == KAP_LEVEL_OK || o->is_assumed || h->disabled || h->type->escalates)
+    bool has_entry = false;
+    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates)
         return false;
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
         if (r->handler != h->name)
             continue;
-        const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed < o->state->level;
-        if (r->is_behind || r->is_unsure || r->result == KAP_RESULT_REFUSED || (r->is_open && !has_lower_level))
+        const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed_level < o->state->level;
+        if (r->is_out_of_date || r->is_uncertain || r->result == KAP_RESULT_REFUSED || (r->is_open && !has_lower_level))
             return false;
-        has_receipt = true;
+        has_entry = true;
     }
-    return has_receipt || h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
+    return has_entry || h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
 }
 
 /* A row without receipts was raised in a topic without handlers, which is no problem. */
@@ -95,7 +95,7 @@ static bool has_receiver(const struct kap_active_alert *o, const struct kap_even
     worse.level = KAP_LEVEL_CRITICAL;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         if ((counts_publish || !h->type->passes_states) &&
-            (is_responsible(h, ev) ? ev->quiet || !came_too_late(h, o)
+            (is_responsible(h, ev) ? ev->is_quiet || !came_too_late(h, o)
                                    : is_responsible(h, &later) || is_responsible(h, &worse)))
             return true;
     return false;
@@ -109,14 +109,14 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *
     for (size_t i = 0; i < o->topic->ndefined; i++)
         if (!o->topic->defined[i].handler->match && !came_too_late(o->topic->defined[i].handler, o))
             return false;
-    struct kap_event *ev = kap_row_event(o, kap_row_shown_bytes(ts, o));
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
     const struct kap_active_alert *row;
     ev->level = o->level;
-    bool is_unmatched = !ev->no_external && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
+    bool is_unmatched = !ev->is_internal_only && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
     for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
         is_unmatched = row->level == KAP_LEVEL_OK ||
                        !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));
-    is_unmatched = is_unmatched && !kap_due_holds(ts, o, ev, wall_ns);
+    is_unmatched = is_unmatched && !kap_due_get_mutes(ts, o, ev, wall_ns);
     kap_event_unref(ev);
     return is_unmatched;
 }
@@ -155,25 +155,26 @@ static void add_topic(struct route *r, struct kap_str name)
 /* False: nothing keeps the alert from a handler that matches it. */
 static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
 {
-    const unsigned holds = kap_due_holds(r->ts, NULL, &r->ev, r->wall_ns);
+    const unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns);
     struct kap_handler_env env;
     struct kap_error err;
-    kap_topics_env(r->ts, h->type, &env);
+    kap_topics_get_env(r->ts, h->type, &env);
     if (h->disabled)
         kap_buf_adds(out, "disable-handlers contains its kind");
     else if (kap_service_choose(h->type, h->options, &env, &err) != KAP_OK)
         kap_buf_adds(out, err.msg);
-    else if (!kap_handler_is_on(h, r->wall_ns))
+    else if (!kap_handler_is_in_hours(h, r->wall_ns))
         kap_buf_adds(out, "outside the hours of the handler");
-    else if ((holds & KAP_MUTED_SILENCE) && !h->rules.ignores_silences)
+    else if ((mutes & KAP_MUTED_SILENCE) && !h->rules.ignores_silences)
         kap_buf_adds(out, "a silence matches the alert");
     return out->n > 0;
 }
 
 /* Appends "schedule ops: ann, then ben, eva". False: the schedule has nobody. */
-static bool name_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
+static bool write_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
 {
-    const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_steps(r->ts, schedule, r->wall_ns) : NULL;
+    const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_get_steps(r->ts, schedule, r->wall_ns)
+                                                           : NULL;
     size_t n = 0;
     kap_buf_addf(out, "schedule %.*s", KAP_STR_ARG(schedule));
     for (size_t i = 0; steps && i < steps->n; i++)
@@ -190,7 +191,7 @@ static void write_receiver(struct route *r, const struct kap_topic *t, const str
     const struct kap_strings targets = kap_handler_get_targets(h);
     const bool is_notified = !kap_topic_explain_mismatch(t, h, match, &r->ev, &detail) &&
                              !explain_obstacle(r, h, &detail) &&
-                             (!h->type->escalates || name_people(r, *(const struct kap_str *)h->options, &detail));
+                             (!h->type->escalates || write_people(r, *(const struct kap_str *)h->options, &detail));
     for (size_t i = 0; is_notified && i < targets.n; i++) {
         kap_buf_addf(&detail, "%s%.*s", i ? ", " : "publishes to ", KAP_STR_ARG(targets.v[i]));
         add_topic(r, targets.v[i]);

@@ -9,7 +9,8 @@
 void kap_alert_table_init(struct kap_topics *ts)
 {
     struct kap_alert_table *table = &ts->table;
-    struct kap_map **const maps[] = { &table->tasks, &table->steps, &table->formers, &table->inhibited };
+    struct kap_map **const maps[] = { &table->tasks, &table->steps, &table->former_destinations,
+                                      &table->inhibitor_counts };
     for (size_t i = 0; i < KAP_COUNT(maps); i++)
         *maps[i] = kap_map_new();
     table->inhibitions = kap_map_new();
@@ -24,17 +25,17 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_tasks_forget_all(ts);
     kap_inhibitions_free_all(ts);
     kap_escalation_forget_steps(ts);
-    for (size_t i = 0; kap_map_next(table->formers, &i, NULL, &v);) {
+    for (size_t i = 0; kap_map_next(table->former_destinations, &i, NULL, &v);) {
         kap_handler_unref(((struct kap_former_destination *)v)->handler);
         kap_free(v);
     }
-    struct kap_map *const maps[] = { table->tasks, table->steps, table->formers, table->inhibited };
+    struct kap_map *const maps[] = { table->tasks, table->steps, table->former_destinations, table->inhibitor_counts };
     for (size_t i = 0; i < KAP_COUNT(maps); i++)
         kap_map_free(maps[i]);
     kap_table_done(&table->by_alert);
     kap_table_done(&table->by_source);
     kap_table_done(&table->pinned);
-    kap_table_done(&table->holders);
+    kap_table_done(&table->by_storm);
     kap_heap_done(&table->timers);
     kap_groups_forget_all(ts);
     kap_map_free(table->groups);
@@ -52,25 +53,25 @@ struct kap_active_alert *kap_row_find(struct kap_topics *ts, struct kap_str topi
     return st ? st->active_alert : NULL;
 }
 
-struct kap_row_name kap_row_name_of(const struct kap_active_alert *o)
+struct kap_row_name kap_row_get_name(const struct kap_active_alert *o)
 {
     return (struct kap_row_name){ kap_sym_str(o->topic->name), kap_state_id(o->state) };
 }
 
 /* --- by task and event ID --- */
 
-static uint64_t alert_hash(struct kap_str task, struct kap_str id)
+static uint64_t hash_task_and_id(struct kap_str task, struct kap_str id)
 {
-    return mix(kap_str_hash(task), kap_str_hash(id));
+    return mix_hash(kap_str_hash(task), kap_str_hash(id));
 }
 
 struct kap_active_alert *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
                                               size_t *at)
 {
-    const uint64_t hash = alert_hash(task, id);
+    const uint64_t hash = hash_task_and_id(task, id);
     struct kap_active_alert *o;
     while ((o = kap_table_match(&ts->table.by_alert, hash, at)))
-        if (o->alert == hash && kap_str_eq(kap_state_id(o->state), id))
+        if (o->alert_hash == hash && kap_str_eq(kap_state_id(o->state), id))
             return o;
     return NULL;
 }
@@ -90,8 +91,8 @@ struct kap_active_alert *kap_row_next_of_alert(const struct kap_topics *ts, cons
                                                size_t *at)
 {
     struct kap_active_alert *other;
-    while ((other = kap_table_match(&ts->table.by_alert, o->alert, at)))
-        if (other == o || (other->alert == o->alert && is_same_alert(o, other)))
+    while ((other = kap_table_match(&ts->table.by_alert, o->alert_hash, at)))
+        if (other == o || (other->alert_hash == o->alert_hash && is_same_alert(o, other)))
             return other;
     return NULL;
 }
@@ -100,15 +101,15 @@ void kap_row_set_rule(struct kap_topics *ts, struct kap_active_alert *o, const s
 {
     if (o->rule == rule)
         return;
-    const uint64_t hash = alert_hash(kap_rule_read(rule).task, kap_state_id(o->state));
+    const uint64_t hash = hash_task_and_id(kap_rule_read(rule).task, kap_state_id(o->state));
     o->rule = rule;
-    if (hash == o->alert)
+    if (hash == o->alert_hash)
         return;
-    kap_table_remove(&ts->table.by_alert, o->alert, o);
-    kap_table_add(&ts->table.by_alert, o->alert = hash, o);
+    kap_table_remove(&ts->table.by_alert, o->alert_hash, o);
+    kap_table_add(&ts->table.by_alert, o->alert_hash = hash, o);
 }
 
-const struct kap_sym *kap_row_other_topic(const struct kap_active_alert *o)
+const struct kap_sym *kap_row_get_other_topic(const struct kap_active_alert *o)
 {
     const struct kap_alert_rule rule = kap_rule_read(o->rule);
     if (kap_topic_is_anonymous(kap_sym_str(o->topic->name)))
@@ -122,7 +123,7 @@ const struct kap_sym *kap_row_other_topic(const struct kap_active_alert *o)
 
 /* --- ended ones --- */
 
-static void unlist(struct kap_alert_table *table, struct kap_active_alert *o)
+static void remove_from_ended(struct kap_alert_table *table, struct kap_active_alert *o)
 {
     if (!o->is_ended)
         return;
@@ -133,20 +134,20 @@ static void unlist(struct kap_alert_table *table, struct kap_active_alert *o)
     table->nended--;
 }
 
-static int64_t expires_ns(const struct kap_active_alert *o)
+static int64_t get_expiry(const struct kap_active_alert *o)
 {
-    return o->marks.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
+    return o->timestamps.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
 }
 
 /* A row that is replaced, or was owed something, comes back behind newer ones. It goes to its place if that is near, so that
  * members forget it at the same time. At the start they come in any order. One that is older than the first goes before it, so
  * that it does not displace newer ones. */
-static void list(struct kap_alert_table *table, struct kap_active_alert *o)
+static void add_to_ended(struct kap_alert_table *table, struct kap_active_alert *o)
 {
-    enum { NEAR = 64 };
-    struct kap_active_alert *before = table->ended && expires_ns(o) < expires_ns(table->ended) ? NULL
+    enum { SEARCH_MAX = 64 };
+    struct kap_active_alert *before = table->ended && get_expiry(o) < get_expiry(table->ended) ? NULL
                                                                                                : table->last_ended;
-    for (int i = 0; i < NEAR && before && expires_ns(before) > expires_ns(o); i++)
+    for (int i = 0; i < SEARCH_MAX && before && get_expiry(before) > get_expiry(o); i++)
         before = before->prev_ended;
     o->prev_ended = before;
     o->next_ended = before ? before->next_ended : table->ended;
@@ -156,22 +157,22 @@ static void list(struct kap_alert_table *table, struct kap_active_alert *o)
     table->nended++;
 }
 
-int64_t kap_rows_expire_at(const struct kap_topics *ts)
+int64_t kap_rows_get_next_expiry(const struct kap_topics *ts)
 {
-    return ts->table.ended ? expires_ns(ts->table.ended) : INT64_MAX;
+    return ts->table.ended ? get_expiry(ts->table.ended) : INT64_MAX;
 }
 
 /* Each member does this by its own clock, without an entry of the log. That is harmless: these occurrences are OK and owe nothing,
  * so members differ only in when an ended alert leaves the list. */
 void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns)
 {
-    while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_expire_at(ts) <= wall_ns)
+    while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_get_next_expiry(ts) <= wall_ns)
         kap_active_alert_free(kap_row_detach(ts, ts->table.ended->state));
 }
 
 /* --- changes --- */
 
-static bool has_pinned(const struct kap_active_alert *o)
+static bool has_pinned_entry(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
         if (o->nflog[i].destination.options)
@@ -179,21 +180,21 @@ static bool has_pinned(const struct kap_active_alert *o)
     return false;
 }
 
-void kap_row_changed(struct kap_topics *ts, struct kap_active_alert *o)
+void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
 {
     ts->table.revision++;
-    kap_storm_index(ts, o, o->storm);
-    if (!o->is_pinned && has_pinned(o)) {
+    kap_storm_index(ts, o, o->storm_key);
+    if (!o->has_pinned && has_pinned_entry(o)) {
         kap_table_add(&ts->table.pinned, kap_str_hash(kap_state_id(o->state)), o);
-        o->is_pinned = true;
+        o->has_pinned = true;
     }
-    for (size_t i = 0; i < o->nflog_count && o->is_pinned; i++)
-        if (o->nflog[i].is_former && kap_nflog_is_pending(&o->nflog[i]))
-            kap_alert_table_note_former(ts, &o->nflog[i], NULL);
-    if (o->level != KAP_LEVEL_OK || kap_active_alert_owes(o))
-        unlist(&ts->table, o);
+    for (size_t i = 0; i < o->nflog_count && o->has_pinned; i++)
+        if (o->nflog[i].is_to_former_address && kap_nflog_is_pending(&o->nflog[i]))
+            kap_alert_table_add_former(ts, &o->nflog[i], NULL);
+    if (o->level != KAP_LEVEL_OK || kap_active_alert_has_due(o))
+        remove_from_ended(&ts->table, o);
     else if (!o->is_ended)
-        list(&ts->table, o);
+        add_to_ended(&ts->table, o);
 }
 
 void kap_row_set_level(struct kap_topics *ts, struct kap_active_alert *o, enum kap_level level, int64_t time_ns,
@@ -209,8 +210,8 @@ void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state
     o->topic = t;
     o->state = st;
     st->active_alert = o;
-    o->alert = alert_hash(kap_rule_read(o->rule).task, kap_state_id(st));
-    kap_table_add(&ts->table.by_alert, o->alert, o);
+    o->alert_hash = hash_task_and_id(kap_rule_read(o->rule).task, kap_state_id(st));
+    kap_table_add(&ts->table.by_alert, o->alert_hash, o);
     ts->table.nopen += o->level != KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
         kap_alert_source_index(ts, o, &o->sources[i]);
@@ -225,22 +226,22 @@ struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state 
     for (size_t i = 0; i < o->nsources; i++)
         kap_alert_source_unindex(ts, o, &o->sources[i]);
     kap_inhibitions_unindex_row(ts, o);
-    if (o->is_pinned)
+    if (o->has_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
-    kap_table_remove(&ts->table.by_alert, o->alert, o);
+    kap_table_remove(&ts->table.by_alert, o->alert_hash, o);
     kap_storm_index(ts, o, 0);
-    kap_row_sleep(ts, o);
-    unlist(&ts->table, o);
+    kap_row_cancel_timer(ts, o);
+    remove_from_ended(&ts->table, o);
     ts->table.nopen -= o->level != KAP_LEVEL_OK;
     ts->table.revision++;
-    o->is_pinned = false;
+    o->has_pinned = false;
     o->topic = NULL;
     o->state = NULL;
     return o;
 }
 
-struct kap_active_alert *kap_row_active_alert(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
-                                              const struct kap_sym *rule)
+struct kap_active_alert *kap_row_ensure_active_alert(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
+                                                     const struct kap_sym *rule)
 {
     if (!st->active_alert) {
         struct kap_active_alert *o = kap_active_alert_new();
@@ -252,16 +253,16 @@ struct kap_active_alert *kap_row_active_alert(struct kap_topics *ts, struct kap_
 
 /* --- events --- */
 
-struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_active_alert *o)
+struct kap_str kap_row_get_representative(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
         if (o->sources[i].level == o->level && o->sources[i].event)
-            return kap_strn(o->sources[i].event, o->sources[i].nevent);
-    return kap_state_event(ts, o->topic, o->state);
+            return kap_strn(o->sources[i].event, o->sources[i].event_bytes);
+    return kap_state_get_event(ts, o->topic, o->state);
 }
 
 /* Release 0.2.0 has marked events in a silence as quiet, and has copied states between topics. */
-struct kap_event *kap_row_event(const struct kap_active_alert *o, struct kap_str bytes)
+struct kap_event *kap_row_decode_event(const struct kap_active_alert *o, struct kap_str bytes)
 {
     struct kap_event *ev;
     if (kap_event_decode(bytes, &ev, NULL) != KAP_OK)
@@ -269,6 +270,6 @@ struct kap_event *kap_row_event(const struct kap_active_alert *o, struct kap_str
     ev->topic = kap_sym_str(o->topic->name);
     ev->id = kap_arena_str(ev->arena, kap_state_id(o->state));
     ev->rule = o->rule;
-    ev->quiet = false;
+    ev->is_quiet = false;
     return ev;
 }

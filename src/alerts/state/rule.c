@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "lang/pipeline/graph.h"
 
-static struct kap_str text_prop(const struct kap_graph_node *node, const char *name)
+static struct kap_str get_string_property(const struct kap_graph_node *node, const char *name)
 {
     for (const struct kap_prop *p = node->type ? node->type->props : NULL; p && p->kind != KAP_PROP_END; p++)
         if (p->kind == KAP_PROP_STRING && strcmp(p->name, name) == 0)
@@ -13,14 +13,14 @@ static struct kap_str text_prop(const struct kap_graph_node *node, const char *n
     return KAP_STR("");
 }
 
-struct kap_str kap_rule_topic_of(const struct kap_graph_node *alert)
+struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert)
 {
-    return text_prop(alert, "topic");
+    return get_string_property(alert, "topic");
 }
 
 /* Calls fn once for each node from which data reach this one. Parents are made before their children. */
-static void each_above(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_graph_node *n),
-                       void *ctx)
+static void for_each_ancestor(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_graph_node *n),
+                              void *ctx)
 {
     const struct kap_graph *g = node->graph;
     KAP_AUTO_FREE bool *is_above = KAP_ARRAY(bool, g->n + 1);
@@ -43,15 +43,16 @@ static void add_selection(void *ctx, const struct kap_graph_node *n)
             *(uint64_t *)ctx += n->lineage;
 }
 
-struct kap_rule_hashes kap_rule_hashes_of(const struct kap_graph_node *alert)
+struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *alert)
 {
-    struct kap_rule_hashes h = { mix(kap_str_hash(text_prop(alert, "id")), kap_str_hash(kap_rule_topic_of(alert))) |
-                                 1 };
-    each_above(alert, add_selection, &h.selection);
+    struct kap_rule_hashes h = {
+        mix_hash(kap_str_hash(get_string_property(alert, "id")), kap_str_hash(kap_rule_get_topic(alert))) | 1
+    };
+    for_each_ancestor(alert, add_selection, &h.selection);
     return h;
 }
 
-static void note_durations(void *ctx, const struct kap_graph_node *n)
+static void update_longest_duration(void *ctx, const struct kap_graph_node *n)
 {
     int64_t *longest_ns = ctx;
     for (const struct kap_prop *p = n->type->props; p && p->kind != KAP_PROP_END; p++)
@@ -59,10 +60,10 @@ static void note_durations(void *ctx, const struct kap_graph_node *n)
             *longest_ns = KAP_MAX(*longest_ns, *(const int64_t *)(const void *)((const char *)n->config + p->offset));
 }
 
-int64_t kap_rule_silence_of(const struct kap_graph_node *alert)
+int64_t kap_rule_get_max_gap(const struct kap_graph_node *alert)
 {
     int64_t longest_ns = 0;
-    each_above(alert, note_durations, &longest_ns);
+    for_each_ancestor(alert, update_longest_duration, &longest_ns);
     return 2 * KAP_MIN(longest_ns, 365 * 24 * KAP_HOUR);
 }
 
@@ -107,7 +108,7 @@ struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
     return r;
 }
 
-static void note_deletion(void *ctx, const struct kap_graph_node *n)
+static void check_deletes_groups(void *ctx, const struct kap_graph_node *n)
 {
     for (const struct kap_prop *p = n->type->props; p && p->kind != KAP_PROP_END; p++)
         if (p->kind == KAP_PROP_BOOL && strcmp(p->name, "delete") == 0)
@@ -117,6 +118,6 @@ static void note_deletion(void *ctx, const struct kap_graph_node *n)
 bool kap_rule_deletes_groups(const struct kap_graph_node *alert)
 {
     bool deletes = false;
-    each_above(alert, note_deletion, &deletes);
+    for_each_ancestor(alert, check_deletes_groups, &deletes);
     return deletes;
 }

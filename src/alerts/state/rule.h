@@ -7,7 +7,8 @@
 #include "alerts/state/event.h"
 #include "lang/pipeline/descriptor.h"
 
-#define KAP_INHIBITOR_NS (250 * KAP_MS) /* how long an event with a category waits for the alerts that inhibit it */
+#define KAP_INHIBITOR_WAIT_NS \
+    (250 * KAP_MS) /* how long an event with a category waits for the alerts that inhibit it */
 
 /* The parts of a script that decide which alerts a node raises. Thresholds, messages, handlers and the number of the node
  * do not count. Zero: they are not known. */
@@ -28,10 +29,10 @@ struct kap_inhibit { /* inhibit() of an alert node */
     struct kap_str tags; /* their keys, each with its length before it (base/data/binary.h) */
 };
 
-struct kap_rule_hashes kap_rule_hashes_of(const struct kap_graph_node *alert);
-struct kap_str kap_rule_topic_of(const struct kap_graph_node *alert); /* in the graph; "": none */
+struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *alert);
+struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert); /* in the graph; "": none */
 /* For how long the node may get no data of a group that reports regularly: twice the longest duration above it. */
-int64_t kap_rule_silence_of(const struct kap_graph_node *alert);
+int64_t kap_rule_get_max_gap(const struct kap_graph_node *alert);
 bool kap_rule_deletes_groups(const struct kap_graph_node *alert); /* a barrier above it does */
 
 /* Appends to the text for kap_rule.inhibits. */

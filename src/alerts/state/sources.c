@@ -9,9 +9,9 @@
 enum { RESOLVED_MAX = 16 }; /* firings of former episodes that a row keeps */
 
 /* Alerts of Kapacitor 1.5 have neither a task nor a group. */
-uint64_t kap_alert_source_key(struct kap_str task, struct kap_str group)
+uint64_t kap_alert_source_make_key(struct kap_str task, struct kap_str group)
 {
-    return task.n || group.n ? mix(kap_str_hash(task), kap_str_hash(group)) | 1 : 0;
+    return task.n || group.n ? mix_hash(kap_str_hash(task), kap_str_hash(group)) | 1 : 0;
 }
 
 /* A node of a later run continues the source of its group, also if its number has changed. */
@@ -35,7 +35,7 @@ struct kap_alert_source *kap_alert_source_find(const struct kap_active_alert *o,
     return other;
 }
 
-bool kap_alert_source_awaits(const struct kap_alert_source *s, const struct kap_sym *rule)
+bool kap_alert_source_is_of_old_run(const struct kap_alert_source *s, const struct kap_sym *rule)
 {
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(rule);
     int64_t was_ns, is_ns;
@@ -49,7 +49,7 @@ void kap_alert_source_index(struct kap_topics *ts, struct kap_active_alert *o, s
         return;
     kap_tasks_note_rule(ts, s->rule);
     kap_table_add(&ts->table.by_source, s->key, o);
-    kap_inhibitor_count(ts, s, true);
+    kap_inhibitor_update_count(ts, s, true);
 }
 
 void kap_alert_source_unindex(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s)
@@ -57,7 +57,7 @@ void kap_alert_source_unindex(struct kap_topics *ts, struct kap_active_alert *o,
     if (s->expires_ns || !s->key)
         return;
     kap_table_remove(&ts->table.by_source, s->key, o);
-    kap_inhibitor_count(ts, s, false);
+    kap_inhibitor_update_count(ts, s, false);
 }
 
 void kap_alert_source_drop(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s)
@@ -66,7 +66,7 @@ void kap_alert_source_drop(struct kap_topics *ts, struct kap_active_alert *o, st
     kap_alert_source_remove(o, s);
 }
 
-static size_t kept_events(const struct kap_active_alert *o)
+static size_t count_kept_events(const struct kap_active_alert *o)
 {
     size_t n = 0;
     for (size_t i = 0; i < o->nsources; i++)
@@ -76,26 +76,26 @@ static size_t kept_events(const struct kap_active_alert *o)
 
 void kap_sources_prepare(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
 {
-    const struct kap_alert_source *own = o->nsources ? kap_alert_source_find(o, ev->rule,
-                                                                             kap_alert_source_key(ev->task, ev->group))
+    const struct kap_alert_source *own = o->nsources ? kap_alert_source_find(
+                                                           o, ev->rule, kap_alert_source_make_key(ev->task, ev->group))
                                                      : NULL;
     for (size_t i = 0; i < o->nsources; i++) {
         struct kap_alert_source *s = &o->sources[i];
-        if (!s->is_latest || s == own)
+        if (!s->has_latest_event || s == own)
             continue;
-        s->is_latest = false;
-        if (s->expires_ns || kept_events(o) >= KAP_ALERT_SOURCE_EVENTS)
+        s->has_latest_event = false;
+        if (s->expires_ns || count_kept_events(o) >= KAP_SOURCE_EVENTS_MAX)
             continue;
-        const struct kap_str bytes = kap_state_event(ts, o->topic, o->state);
+        const struct kap_str bytes = kap_state_get_event(ts, o->topic, o->state);
         s->event = memcpy(kap_alloc(bytes.n + 1), bytes.p, bytes.n);
-        s->nevent = (uint32_t)bytes.n;
+        s->event_bytes = (uint32_t)bytes.n;
     }
 }
 
 void kap_alert_source_forget_event(struct kap_alert_source *s)
 {
     kap_free(KAP_STEAL(s->event));
-    s->nevent = 0;
+    s->event_bytes = 0;
 }
 
 static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s,
@@ -108,7 +108,7 @@ static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct
     s->rule = ev->rule;
     s->key = key;
     s->level = ev->level;
-    s->is_latest = true;
+    s->has_latest_event = true;
     s->time_ns = ev->time_ns;
     if (is_same)
         return;
@@ -116,7 +116,7 @@ static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct
     kap_alert_source_index(ts, o, s);
 }
 
-static int64_t began_ns(const struct kap_event *ev)
+static int64_t get_alert_start(const struct kap_event *ev)
 {
     return ev->duration_ns > 0 && ev->time_ns > INT64_MIN + ev->duration_ns ? ev->time_ns - ev->duration_ns
                                                                             : ev->time_ns;
@@ -124,7 +124,8 @@ static int64_t began_ns(const struct kap_event *ev)
 
 /* The firings of a posted alert are changed by commands. Its events only begin and end the row. The firing that begins it
  * is the first source. */
-static void note_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev, int64_t wall_ns)
+static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                               int64_t wall_ns)
 {
     if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources)
         return;
@@ -136,14 +137,16 @@ static void note_posted(struct kap_topics *ts, struct kap_active_alert *o, const
         return;
     (void)kap_alert_source_add(o);
     memmove(o->sources + 1, o->sources, (o->nsources - 1) * sizeof *o->sources);
-    o->sources[0] = (struct kap_alert_source){
-        .rule = ev->rule, .time_ns = began_ns(ev), .expires_ns = wall_ns + KAP_POSTED_NS, .level = ev->level, .key = 1
-    };
+    o->sources[0] = (struct kap_alert_source){ .rule = ev->rule,
+                                               .time_ns = get_alert_start(ev),
+                                               .expires_ns = wall_ns + KAP_POSTED_LIFETIME_NS,
+                                               .level = ev->level,
+                                               .key = 1 };
 }
 
-static void note_group(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
+static void apply_group_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
 {
-    const uint64_t key = kap_alert_source_key(ev->task, ev->group);
+    const uint64_t key = kap_alert_source_make_key(ev->task, ev->group);
     struct kap_alert_source *s = kap_alert_source_find(o, ev->rule, key);
     if (ev->level == KAP_LEVEL_OK) {
         if (s)
@@ -155,7 +158,7 @@ static void note_group(struct kap_topics *ts, struct kap_active_alert *o, const 
     set_source(ts, o, s ? s : kap_alert_source_add(o), ev, key);
 }
 
-static enum kap_level highest_level(const struct kap_active_alert *o)
+static enum kap_level get_highest_level(const struct kap_active_alert *o)
 {
     enum kap_level level = KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
@@ -163,32 +166,33 @@ static enum kap_level highest_level(const struct kap_active_alert *o)
     return level;
 }
 
-void kap_sources_note(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev, int64_t wall_ns)
+void kap_sources_apply_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                             int64_t wall_ns)
 {
     kap_row_set_rule(ts, o, ev->rule);
-    o->is_published = ev->published > 0;
+    o->is_published = ev->publish_count > 0;
     o->has_category = ev->category.n > 0;
     if (kap_event_is_posted(ev))
-        note_posted(ts, o, ev, wall_ns);
+        apply_posted_event(ts, o, ev, wall_ns);
     else
-        note_group(ts, o, ev);
-    const enum kap_level level = highest_level(o);
+        apply_group_event(ts, o, ev);
+    const enum kap_level level = get_highest_level(o);
     if (level == o->level) {
         kap_inhibitions_index_row(ts, o, ev);
         return;
     }
     if (o->level == KAP_LEVEL_OK)
-        o->open_ns = began_ns(ev);
+        o->open_ns = get_alert_start(ev);
     kap_row_set_level(ts, o, level, ev->time_ns, wall_ns);
 }
 
-struct kap_event *kap_alert_source_event(struct kap_topics *ts, const struct kap_active_alert *o,
-                                         const struct kap_alert_source *s)
+struct kap_event *kap_alert_source_decode_event(struct kap_topics *ts, const struct kap_active_alert *o,
+                                                const struct kap_alert_source *s)
 {
-    if (!s->is_latest && !s->event)
+    if (!s->has_latest_event && !s->event)
         return NULL;
-    struct kap_event *ev = kap_row_event(o, s->event ? kap_strn(s->event, s->nevent)
-                                                     : kap_state_event(ts, o->topic, o->state));
+    struct kap_event *ev = kap_row_decode_event(o, s->event ? kap_strn(s->event, s->event_bytes)
+                                                            : kap_state_get_event(ts, o->topic, o->state));
     ev->rule = s->rule;
     return ev;
 }
@@ -198,12 +202,12 @@ void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o
 {
     kap_alert_source_unindex(ts, o, s);
     s->rule = rule;
-    struct kap_event *ev = kap_alert_source_event(ts, o, s);
+    struct kap_event *ev = kap_alert_source_decode_event(ts, o, s);
     if (ev)
         kap_inhibitor_set(s, ev);
     kap_event_unref(ev);
     kap_alert_source_index(ts, o, s);
-    if (s->is_latest)
+    if (s->has_latest_event)
         kap_row_set_rule(ts, o, rule);
     kap_inhibitions_index_row(ts, o, NULL);
 }
@@ -211,10 +215,10 @@ void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o
 /* --- ends that no node raises --- */
 
 /* The end has a source of its own in the log, so that later events of the node are not taken for older ones. */
-static void raise_end(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_effects *effects,
-                      struct kap_event *ev, const char *reason)
+static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_effects *effects,
+                           struct kap_event *ev, const char *reason)
 {
-    const int64_t last_ns = ev->time_ns, open_ns = began_ns(ev);
+    const int64_t last_ns = ev->time_ns, open_ns = get_alert_start(ev);
     ev->previous = ev->level;
     ev->level = KAP_LEVEL_OK;
     ev->time_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), KAP_MIN(last_ns, INT64_MAX - 1) + 1);
@@ -222,13 +226,13 @@ static void raise_end(struct kap_topics *ts, const struct kap_active_alert *o, s
         ev->duration_ns = INT64_MAX;
     ev->sequence = ev->nth = 0;
     ev->is_forced = true;
-    ev->quiet = !ev->recoverable && ev->task.n;
-    ev->tells_changes = ev->replayed = false;
+    ev->is_quiet = !ev->recoverable && ev->task.n;
+    ev->reports_all_changes = ev->is_replayed = false;
     if (*reason)
         ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s: %s", KAP_STR_ARG(ev->id), reason));
-    kap_event_source(ev, ev->source);
-    ev->source[1] ^= kap_event_is_posted(ev) ? 0 : KAP_EVENT_END_OF;
-    kap_effects_add(effects, KAP_EFFECT_RAISE, kap_row_name_of(o))->ev = ev;
+    kap_event_hash_source(ev, ev->source);
+    ev->source[1] ^= kap_event_is_posted(ev) ? 0 : KAP_EVENT_FORCED_END_BIT;
+    kap_effects_add(effects, KAP_EFFECT_RAISE, kap_row_get_name(o))->ev = ev;
 }
 
 /* Handlers that get each event get the end of each source whose event is kept. Other sources go without one, unless the
@@ -236,33 +240,33 @@ static void raise_end(struct kap_topics *ts, const struct kap_active_alert *o, s
 void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
                      const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
 {
-    const char *last = NULL; /* the reason of a source that went without an event */
+    const char *dropped_reason = NULL; /* the reason of a source that went without an event */
     const enum kap_level level = o->level;
     for (size_t i = o->nsources; i-- > 0;) {
-        const char *why = o->sources[i].is_latest || o->sources[i].event ? NULL : reason(ctx, &o->sources[i]);
+        const char *why = o->sources[i].has_latest_event || o->sources[i].event ? NULL : reason(ctx, &o->sources[i]);
         if (why)
             kap_alert_source_drop(ts, o, &o->sources[i]);
-        last = why ? why : last;
+        dropped_reason = why ? why : dropped_reason;
     }
-    if (last && highest_level(o) == KAP_LEVEL_OK) {
-        struct kap_event *ev = kap_row_event(o, kap_state_event(ts, o->topic, o->state));
+    if (dropped_reason && get_highest_level(o) == KAP_LEVEL_OK) {
+        struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
         ev->level = level;
         if (kap_event_is_posted(ev))
             *kap_alert_source_add(
                 o) = (struct kap_alert_source){ .rule = o->rule, .key = 1, .expires_ns = 1, .level = level };
         else
-            note_group(ts, o, ev);
-        kap_effects_changed(ts, effects, o);
-        raise_end(ts, o, effects, ev, last);
+            apply_group_event(ts, o, ev);
+        kap_effects_add_change(ts, effects, o);
+        raise_recovery(ts, o, effects, ev, dropped_reason);
         return;
     }
-    if (last && highest_level(o) != level)
-        kap_row_set_level(ts, o, highest_level(o), o->state->time_ns, kap_clock_wall(ts->opts.clock));
-    if (last)
-        kap_effects_changed(ts, effects, o);
+    if (dropped_reason && get_highest_level(o) != level)
+        kap_row_set_level(ts, o, get_highest_level(o), o->state->time_ns, kap_clock_wall(ts->opts.clock));
+    if (dropped_reason)
+        kap_effects_add_change(ts, effects, o);
     for (size_t i = 0; i < o->nsources; i++) {
-        const char *why = o->sources[i].is_latest || o->sources[i].event ? reason(ctx, &o->sources[i]) : NULL;
+        const char *why = o->sources[i].has_latest_event || o->sources[i].event ? reason(ctx, &o->sources[i]) : NULL;
         if (why)
-            raise_end(ts, o, effects, kap_alert_source_event(ts, o, &o->sources[i]), why);
+            raise_recovery(ts, o, effects, kap_alert_source_decode_event(ts, o, &o->sources[i]), why);
     }
 }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/small_alloc.h"
 
-enum { SPARE_ROOM = 16 }; /* the next event may be slightly longer, as its numbers may have more digits */
+enum { SPARE_BYTES = 16 }; /* the next event may be slightly longer, as its numbers may have more digits */
 
 struct kap_str kap_state_id(const struct kap_state *st)
 {
@@ -37,7 +37,7 @@ struct kap_state *kap_state_new(struct kap_str id, struct kap_str bytes, size_t 
 {
     struct kap_state *st = kap_small_alloc(
         KAP_MAX(offsetof(struct kap_state, bytes) + id.n + bytes.n + spare, sizeof *st));
-    *st = (struct kap_state){ .n = (uint32_t)bytes.n, .room = (uint32_t)(bytes.n + spare), .id_n = (uint32_t)id.n };
+    *st = (struct kap_state){ .n = (uint32_t)bytes.n, .capacity = (uint32_t)(bytes.n + spare), .id_n = (uint32_t)id.n };
     if (id.n)
         memcpy(st->bytes, id.p, id.n);
     if (bytes.n)
@@ -54,7 +54,7 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
         if (!kap_str_eq(kap_state_id(old), kap_state_id(st)))
             continue;
         t->by_level[old->level]--;
-        st->end = old->end;
+        st->end_count = old->end_count;
         st->active_alert = old->active_alert;
         if (st->active_alert)
             st->active_alert->state = st;
@@ -85,35 +85,35 @@ void kap_states_drop(struct kap_topics *ts, struct kap_topic *t)
 }
 
 /* Borrowed, until the lock is released. */
-static struct kap_str packed_of(struct kap_topics *ts, const struct kap_event *ev)
+static struct kap_str get_encoded_event(struct kap_topics *ts, const struct kap_event *ev)
 {
-    if (ev->packed.n)
-        return ev->packed;
-    kap_buf_reset(&ts->packed);
-    kap_event_encode(ev, &ts->packed);
-    return kap_buf_str(&ts->packed);
+    if (ev->encoded.n)
+        return ev->encoded;
+    kap_buf_reset(&ts->scratch);
+    kap_event_encode(ev, &ts->scratch);
+    return kap_buf_str(&ts->scratch);
 }
 
 struct kap_state *kap_state_replace(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
                                     const struct kap_event *ev, enum kap_level sent, int64_t now_ns)
 {
-    const struct kap_str packed = packed_of(ts, ev);
-    const bool fits = old && !old->pattern && packed.n <= old->room && packed.n >= old->room / 2;
-    struct kap_state *st = fits ? old : kap_state_new(ev->id, packed, SPARE_ROOM);
-    if (fits) {
-        memcpy(old->bytes + old->id_n, packed.p, packed.n);
-        old->n = (uint32_t)packed.n;
+    const struct kap_str encoded = get_encoded_event(ts, ev);
+    const bool fits_in_place = old && !old->pattern && encoded.n <= old->capacity && encoded.n >= old->capacity / 2;
+    struct kap_state *st = fits_in_place ? old : kap_state_new(ev->id, encoded, SPARE_BYTES);
+    if (fits_in_place) {
+        memcpy(old->bytes + old->id_n, encoded.p, encoded.n);
+        old->n = (uint32_t)encoded.n;
         t->by_level[old->level]--;
         t->by_level[ev->level]++;
     }
     st->level = ev->level;
-    st->sent = sent;
+    st->sent_level = sent;
     st->time_ns = ev->time_ns;
-    st->fresh = true;
-    st->at_s = (uint32_t)(now_ns / KAP_S);
-    if (!fits)
+    st->is_fresh = true;
+    st->updated_s = (uint32_t)(now_ns / KAP_S);
+    if (!fits_in_place)
         kap_state_put(t, st);
-    kap_compaction_changed(ts);
+    kap_compaction_schedule(ts);
     return st;
 }
 

@@ -10,7 +10,7 @@
 #include "base/prefetch.h"
 #include "base/mem.h"
 
-enum note { IS_HELD = 1, HAS_CELLS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
+enum note_flag { IS_MUTED = 1, HAS_DECISIONS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
 enum { INTERNALS_MAX = 64 };
 
 void kap_decision_done(struct kap_decision *d)
@@ -49,7 +49,7 @@ static void add_handler(struct kap_decision *d, struct internals *in, struct kap
 }
 
 /* Events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
-const struct kap_sym *kap_alert_table_rule_of(const struct kap_topic *t, const struct kap_event *ev)
+const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev)
 {
     if (ev->rule)
         return ev->rule;
@@ -65,7 +65,7 @@ const struct kap_sym *kap_alert_table_rule_of(const struct kap_topic *t, const s
 
 /* The cells of a row are several pieces of memory, which a storm has pushed out of the processor's caches. Fetched together they
  * cost one wait. */
-static struct kap_state *find_to_change(const struct kap_topic *t, struct kap_str id)
+static struct kap_state *find_and_prefetch(const struct kap_topic *t, struct kap_str id)
 {
     enum { LINE_BYTES = 64 };
     struct kap_state *st = kap_state_find(t, id);
@@ -74,7 +74,7 @@ static struct kap_state *find_to_change(const struct kap_topic *t, struct kap_st
         return st;
     for (size_t at = 0; at < sizeof *o; at += LINE_BYTES)
         kap_prefetch((const char *)o + at);
-    kap_prefetch(&o->is_pinned);
+    kap_prefetch(&o->has_pinned);
     kap_prefetch(o->nflog);
     kap_prefetch(o->sources);
     kap_prefetch(o->next_ended);
@@ -96,26 +96,29 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
                                 const struct kap_event *ev, int64_t wall_ns, int64_t now_ns)
 {
     struct kap_active_alert *o = old ? old->active_alert : NULL;
-    const enum kap_level unknown = ev->published ? ev->previous : KAP_LEVEL_OK, level = o ? o->level : KAP_LEVEL_OK;
-    struct applied a = { .before = old ? old->level : unknown, .sent = old ? old->sent : unknown, .was_open = level };
-    if (!old && ev->quiet)
+    const enum kap_level default_level = ev->publish_count ? ev->previous : KAP_LEVEL_OK,
+                         level = o ? o->level : KAP_LEVEL_OK;
+    struct applied a = { .before = old ? old->level : default_level,
+                         .sent = old ? old->sent_level : default_level,
+                         .was_open = level };
+    if (!old && ev->is_quiet)
         a.sent = ev->previous;
-    t->collected += !ev->quiet;
+    t->collected += !ev->is_quiet;
     if (o) {
-        kap_table_expect(&ts->table.by_alert, o->alert);
+        kap_table_prefetch(&ts->table.by_alert, o->alert_hash);
         kap_sources_prepare(ts, o, ev);
     }
     a.state = kap_state_replace(ts, t, old, ev, a.sent, now_ns);
     if (!o && ev->level == KAP_LEVEL_OK)
         return a;
-    o = kap_row_active_alert(ts, t, a.state, ev->rule);
+    o = kap_row_ensure_active_alert(ts, t, a.state, ev->rule);
     a.has_new_rule = o->rule != ev->rule;
-    const bool has_rule = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
-    if (has_rule)
+    const bool has_task_evaluator = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
+    if (has_task_evaluator)
         kap_evaluators_drop_stale(ts, o, ev, wall_ns);
-    kap_sources_note(ts, o, ev, wall_ns);
+    kap_sources_apply_event(ts, o, ev, wall_ns);
     a.has_changed = o->level != level;
-    a.is_update = has_rule && a.was_open && !a.has_changed;
+    a.is_update = has_task_evaluator && a.was_open && !a.has_changed;
     if (a.is_update && ev->level == KAP_LEVEL_OK)
         kap_evaluators_show_remaining(ts, o, now_ns);
     a.state = o->state;
@@ -128,8 +131,8 @@ static bool is_outdated(struct kap_topics *ts, const struct kap_topic *t, const 
                         const struct kap_event *ev)
 {
     struct kap_str run;
-    return ev->replayed && st && st->time_ns > ev->time_ns &&
-           !(kap_event_packed_run(kap_state_event(ts, t, st), &run) && kap_str_eq(run, ev->run));
+    return ev->is_replayed && st && st->time_ns > ev->time_ns &&
+           !(kap_encoded_event_get_run(kap_state_get_event(ts, t, st), &run) && kap_str_eq(run, ev->run));
 }
 
 bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_event *ev,
@@ -141,17 +144,18 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
     if (named.n && !kap_str_eq(named, kap_sym_str(o->topic->name)))
         return false; /* the row in the named topic reports the alert */
     *ret = (struct kap_alert_change){ 0 };
-    ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_event(o, kap_row_shown_bytes(ts, o));
-    kap_listed_alert_facts(&ret->alert, o);
+    ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    kap_listed_alert_init(&ret->alert, o);
     kap_listed_alert_describe(&ret->alert, ret->ev);
     ret->alert.former_topic = o->former_topic;
     const struct kap_active_alert *other;
     for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
-        if (other != o && (other->level != KAP_LEVEL_OK || other->marks.reached_ns[KAP_LEVEL_OK] >= o->marks.began_ns))
+        if (other != o &&
+            (other->level != KAP_LEVEL_OK || other->timestamps.reached_ns[KAP_LEVEL_OK] >= o->timestamps.began_ns))
             ret->alert.topics[ret->alert.ntopics++] = other->topic->name;
-    if (!o->acknowledged)
+    if (!o->past_ack)
         return true;
-    const struct kap_past_acknowledgement *a = o->acknowledged;
+    const struct kap_past_acknowledgement *a = o->past_ack;
     char *texts = ret->texts = kap_alloc(a->by.n + a->note.n + 1);
     memcpy(texts, a->text, a->by.n + a->note.n);
     ret->alert.by = kap_strn(texts, a->by.n);
@@ -161,19 +165,19 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
 }
 
 /* Releases the lock. */
-static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_held,
+static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_muted,
                          int64_t wall_ns)
 {
     struct kap_alert_change change;
     struct kap_active_alert *o = a->state->active_alert;
     const bool reports = a->has_changed && kap_alert_table_describe_change(ts, o, ev, &change);
     if (o)
-        kap_row_changed(ts, o);
+        kap_row_note_change(ts, o);
     kap_rows_expire(ts, wall_ns);
     kap_unlock(&ts->lock);
     if (!reports)
         return;
-    change.is_held = is_held;
+    change.is_muted = is_muted;
     kap_alert_changes_add(ts->opts.changes, &change);
 }
 
@@ -181,8 +185,8 @@ static void finish_event(struct kap_topics *ts, const struct applied *a, struct 
 
 static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event *ev, const struct kap_state *st)
 {
-    const char head[] = { (char)(flags | (st && st->active_alert ? HAS_CELLS : 0)),
-                          (char)(ev->previous | ev->before << 2 | (st ? st->sent : 0) << 4) };
+    const char head[] = { (char)(flags | (st && st->active_alert ? HAS_DECISIONS : 0)),
+                          (char)(ev->previous | ev->level_before << 2 | (st ? st->sent_level : 0) << 4) };
     kap_buf_addn(out, head, sizeof head);
 }
 
@@ -195,8 +199,7 @@ static void add_decisions(struct kap_buf *out, const struct internals *in, const
         kap_decisions_encode(st->active_alert, out);
 }
 
-void kap_alert_table_note_of_reconcile(const struct kap_active_alert *o, const struct kap_effect *e,
-                                       struct kap_buf *out)
+void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out)
 {
     add_head(out, 0, e->ev, o->state);
     add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
@@ -204,44 +207,44 @@ void kap_alert_table_note_of_reconcile(const struct kap_active_alert *o, const s
 
 /* --- the leader --- */
 
-static void note_acknowledged(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+static void store_past_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    kap_active_alert_set_acknowledged(ctx, s->author, s->comment, s->created_ns);
+    kap_active_alert_set_past_ack(ctx, s->author, s->comment, s->created_ns);
 }
 
-static void assume(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
+static void create_assumed_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
-    struct kap_reconcile v = { .ts = ts, .o = o, .now_ns = wall_ns };
-    kap_due_assume(&v);
+    struct kap_reconcile v = { .ts = ts, .alert = o, .now_ns = wall_ns };
+    kap_due_assume_nflog(&v);
     kap_reconcile_done(&v);
-    kap_row_wake(ts, o, 0);
+    kap_row_set_timer(ts, o, 0);
 }
 
 /* Takes the lock. */
-static struct kap_topic *topic_with_handlers(struct kap_topics *ts, const struct kap_event *ev)
+static struct kap_topic *lock_topic_for_event(struct kap_topics *ts, const struct kap_event *ev)
 {
     const struct kap_alert_table_driver *d = &ts->opts.driver;
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
-    if (!d->recall || !kap_topic_lacks_script_for(t, ev))
+    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
+    if (!d->load_inlines || !kap_topic_lacks_inlines_for(t, ev))
         return t;
     kap_unlock(&ts->lock);
-    d->recall(d->ctx, ev->topic);
+    d->load_inlines(d->ctx, ev->topic);
     kap_lock(&ts->lock);
-    return kap_topics_for_event(ts, ev->topic);
+    return kap_topics_get_for_event(ts, ev->topic);
 }
 
 /* The previous level of an event is that of the latest one that was not held back. After a recovery that noRecoveries()
  * suppresses, Kapacitor has the level before it. */
-static void set_previous(const struct applied *a, struct kap_event *ev, bool is_held)
+static void set_previous(const struct applied *a, struct kap_event *ev, bool is_muted)
 {
-    ev->before = a->before;
-    ev->previous = is_held && a->before == KAP_LEVEL_OK && !ev->recoverable ? KAP_LEVEL_OK : a->sent;
-    a->state->sent = is_held || ev->quiet || a->is_update ? ev->previous : ev->level;
+    ev->level_before = a->before;
+    ev->previous = is_muted && a->before == KAP_LEVEL_OK && !ev->recoverable ? KAP_LEVEL_OK : a->sent;
+    a->state->sent_level = is_muted || ev->is_quiet || a->is_update ? ev->previous : ev->level;
 }
 
 /* An update goes only to the topics that the alert is published to. */
-static bool is_news_for(const struct applied *a, const struct kap_event *ev, const struct kap_handler *h)
+static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, const struct kap_handler *h)
 {
     return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
 }
@@ -249,73 +252,73 @@ static bool is_news_for(const struct applied *a, const struct kap_event *ev, con
 void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
 {
     struct internals in;
-    struct kap_new_event e = { .topic = topic_with_handlers(ts, ev),
+    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
                                .ev = ev,
                                .wall_ns = kap_clock_wall(ts->opts.clock) };
-    struct kap_state *old = find_to_change(e.topic, ev->id);
+    struct kap_state *old = find_and_prefetch(e.topic, ev->id);
     in.n = ret->n = ret->nin_order = 0;
-    ret->is_held = false;
+    ret->is_muted = false;
     if (is_outdated(ts, e.topic, old, ev)) {
-        e.topic->collected += !ev->quiet;
+        e.topic->collected += !ev->is_quiet;
         if (ret->note)
             add_head(ret->note, IS_OUTDATED, ev, NULL);
         kap_unlock(&ts->lock);
         return;
     }
-    if (old && old->active_alert && old->active_alert->is_assumed)
-        assume(ts, old->active_alert, e.wall_ns);
-    ev->rule = kap_alert_table_rule_of(e.topic, ev);
+    if (old && old->active_alert && old->active_alert->is_nflog_assumed)
+        create_assumed_nflog(ts, old->active_alert, e.wall_ns);
+    ev->rule = kap_alert_table_get_rule(e.topic, ev);
     const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
-    e.o = a.state->active_alert;
+    e.alert = a.state->active_alert;
     e.was_open = a.was_open;
     e.has_changed = a.has_changed;
-    e.holds = kap_due_holds(ts, e.o, ev, e.wall_ns);
-    ret->is_held = e.holds != 0;
-    set_previous(&a, ev, ret->is_held);
+    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
+    ret->is_muted = e.mutes != 0;
+    set_previous(&a, ev, ret->is_muted);
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (is_news_for(&a, ev, h) && kap_due_event(ts, &e, h))
+        if (is_relevant_to(&a, ev, h) && kap_due_decide_event(ts, &e, h))
             add_handler(ret, &in, h);
-    if (e.o && a.has_changed && e.o->level == KAP_LEVEL_OK)
-        (void)kap_due_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
-    if (e.o)
-        kap_due_after_event(&e);
-    if (e.o && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
-        kap_row_wake(ts, e.o, 0);
+    if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK)
+        (void)kap_due_find_acknowledgement(ts, e.alert, 0, store_past_ack, e.alert);
+    if (e.alert)
+        kap_due_finish_event(&e);
+    if (e.alert && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
+        kap_row_set_timer(ts, e.alert, 0);
     if (ev->is_forced)
-        a.state->end = (uint16_t)++ts->table.ends;
+        a.state->end_count = (uint16_t)++ts->table.end_count;
     if (ret->note) {
-        add_head(ret->note, (ret->is_held ? IS_HELD : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
+        add_head(ret->note, (ret->is_muted ? IS_MUTED : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
         add_sym(ret->note, ev->rule);
         add_time(ret->note, e.wall_ns);
         add_decisions(ret->note, &in, a.state);
     }
-    finish_event(ts, &a, ev, ret->is_held, e.wall_ns);
+    finish_event(ts, &a, ev, ret->is_muted, e.wall_ns);
     run_internals(ts, &in, ev, now_ns);
 }
 
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
 {
     struct internals in = { .n = 0 };
-    struct kap_new_event e = { .topic = topic_with_handlers(ts, ev),
+    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
                                .ev = ev,
                                .wall_ns = kap_clock_wall(ts->opts.clock) };
     struct kap_state *st = kap_state_find(e.topic, ev->id);
     struct kap_handler *h;
     ret->n = ret->nin_order = 0;
-    e.o = st ? st->active_alert : NULL;
-    if (e.o && e.o->is_assumed)
-        assume(ts, e.o, e.wall_ns);
-    ev->before = ev->previous;
-    ev->quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
-    e.holds = kap_due_holds(ts, e.o, ev, e.wall_ns);
-    ret->is_held = e.holds != 0;
+    e.alert = st ? st->active_alert : NULL;
+    if (e.alert && e.alert->is_nflog_assumed)
+        create_assumed_nflog(ts, e.alert, e.wall_ns);
+    ev->level_before = ev->previous;
+    ev->is_quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
+    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
+    ret->is_muted = e.mutes != 0;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_repetition(ts, &e, h))
+        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_decide_repetition(ts, &e, h))
             add_handler(ret, &in, h);
-    if (e.o) {
-        kap_row_changed(ts, e.o);
-        kap_row_wake(ts, e.o, 0);
+    if (e.alert) {
+        kap_row_note_change(ts, e.alert);
+        kap_row_set_timer(ts, e.alert, 0);
     }
     if (ret->note) {
         add_head(ret->note, 0, ev, st);
@@ -326,38 +329,39 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
 
 /* --- followers --- */
 
-void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new, int64_t now_ns)
+void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new,
+                                  int64_t now_ns)
 {
     struct internals in;
     struct kap_reader r = { .in = note };
     const unsigned flags = kap_get_byte(&r, "flags"), levels = kap_get_byte(&r, "levels");
     in.n = 0;
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
-    struct applied a = { .state = find_to_change(t, ev->id) };
-    t->collected += flags & IS_OUTDATED && !ev->quiet;
+    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
+    struct applied a = { .state = find_and_prefetch(t, ev->id) };
+    t->collected += flags & IS_OUTDATED && !ev->is_quiet;
     if (r.bad || flags & IS_OUTDATED || (!is_new && !a.state)) {
         kap_unlock(&ts->lock);
         return;
     }
     ev->rule = is_new ? get_sym(&r) : a.state->active_alert ? a.state->active_alert->rule : NULL;
-    ev->rule = kap_alert_table_rule_of(t, ev);
+    ev->rule = kap_alert_table_get_rule(t, ev);
     const int64_t wall_ns = is_new ? get_wall_time(&r) : kap_clock_wall(ts->opts.clock);
     if (is_new)
         a = set_state(ts, t, a.state, ev, wall_ns, now_ns);
     ev->previous = (enum kap_level)(levels & 3);
-    ev->before = (enum kap_level)(levels >> 2 & 3);
-    a.state->sent = (enum kap_level)(levels >> 4 & 3);
+    ev->level_before = (enum kap_level)(levels >> 2 & 3);
+    a.state->sent_level = (enum kap_level)(levels >> 4 & 3);
     for (size_t left = kap_get_count(&r, "handlers"); left > 0 && !r.bad; left--) {
-        struct kap_handler *h = kap_topic_handler(t, get_sym(&r));
+        struct kap_handler *h = kap_topic_find_handler(t, get_sym(&r));
         if (h && h->type->internal && in.n < INTERNALS_MAX)
             in.v[in.n++] = kap_handler_ref(h);
     }
-    if (flags & HAS_CELLS)
-        kap_decisions_decode(kap_row_active_alert(ts, t, a.state, ev->rule), &r);
+    if (flags & HAS_DECISIONS)
+        kap_decisions_decode(kap_row_ensure_active_alert(ts, t, a.state, ev->rule), &r);
     if (flags & IS_ENDED_BY_TABLE)
-        a.state->end = (uint16_t)++ts->table.ends;
-    finish_event(ts, &a, ev, flags & IS_HELD, wall_ns);
+        a.state->end_count = (uint16_t)++ts->table.end_count;
+    finish_event(ts, &a, ev, flags & IS_MUTED, wall_ns);
     run_internals(ts, &in, ev, now_ns);
 }
 
@@ -365,21 +369,22 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
 
 #define FORMER_FORMAT "%.*s@%016llx"
 
-void kap_alert_table_note_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
+void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
 {
     KAP_AUTO_BUF struct kap_buf own = { 0 };
     name = name ? name : &own;
     kap_buf_addf(name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)), (unsigned long long)r->destination.address);
-    if (!r->destination.options || kap_map_get(ts->table.formers, kap_buf_str(name)))
+    if (!r->destination.options || kap_map_get(ts->table.former_destinations, kap_buf_str(name)))
         return;
     struct kap_former_destination *f = KAP_NEW(struct kap_former_destination);
     f->options = r->destination.options;
-    (void)kap_map_put(ts->table.formers, kap_buf_str(name), f);
+    (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
 }
 
 /* Of the receipts of a handler, one waits for the notification. That of a former address may have had one with the same tag. If
  * a later notification has replaced it, the newest receipt counts. The result of a group says nothing about another group. */
-static struct kap_nflog_entry *receipt_with(const struct kap_active_alert *o, const struct kap_notification_result *n)
+static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_alert *o,
+                                                     const struct kap_notification_result *n)
 {
     struct kap_nflog_entry *found = NULL;
     for (size_t i = 0; i < o->nflog_count; i++) {
@@ -387,12 +392,12 @@ static struct kap_nflog_entry *receipt_with(const struct kap_active_alert *o, co
         KAP_AUTO_BUF struct kap_buf name = { 0 };
         if (n->group && n->group != r->destination.address)
             continue;
-        if (r->is_former)
+        if (r->is_to_former_address)
             kap_buf_addf(&name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)),
                          (unsigned long long)r->destination.address);
-        if (!kap_str_eq(r->is_former ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
+        if (!kap_str_eq(r->is_to_former_address ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
             continue;
-        if (r->delivery == n->tag && kap_nflog_is_pending(r))
+        if (r->tag == n->tag && kap_nflog_is_pending(r))
             return r;
         found = found && found->queued_ns > r->queued_ns ? found : r;
     }
@@ -400,67 +405,68 @@ static struct kap_nflog_entry *receipt_with(const struct kap_active_alert *o, co
 }
 
 /* True: the row has to be reviewed. */
-static bool note_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
+static bool apply_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
 {
-    const bool is_latest = r->delivery == n->tag && kap_nflog_is_pending(r);
+    const bool is_latest = r->tag == n->tag && kap_nflog_is_pending(r);
     if (n->result == KAP_RESULT_SENT)
-        r->doubtful = 0;
+        r->possible_levels = 0;
     else
         kap_nflog_add_levels(r, 1U << n->level);
-    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_late))
-        r->confirmed = n->level;
+    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_from_reconcile))
+        r->confirmed_level = n->level;
     if (!is_latest)
         return false;
     r->result = n->result;
-    r->is_unsure |= n->result == KAP_RESULT_NONE && r->is_late;
+    r->is_uncertain |= n->result == KAP_RESULT_NONE && r->is_from_reconcile;
     if (n->result == KAP_RESULT_REFUSED) {
-        r->level = r->confirmed;
-        r->is_open = r->confirmed != KAP_LEVEL_OK;
+        r->level = r->confirmed_level;
+        r->is_open = r->confirmed_level != KAP_LEVEL_OK;
         /* Somebody else may close an incident whose end was refused, so the next problem has to be sent. */
-        r->is_unsure |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
+        r->is_uncertain |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
     }
-    return r->is_unsure || n->result == KAP_RESULT_REFUSED;
+    return r->is_uncertain || n->result == KAP_RESULT_REFUSED;
 }
 
 /* The first success at a level is kept. A failure may be followed by a success. */
-static bool show_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
-                        const struct kap_notification_result *n)
+static bool update_listed_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
+                                 const struct kap_notification_result *n)
 {
-    if (n->level != o->level || n->result == KAP_RESULT_NONE || r->shown == KAP_RESULT_SENT || r->shown == n->result)
+    if (n->level != o->level || n->result == KAP_RESULT_NONE || r->listed_result == KAP_RESULT_SENT ||
+        r->listed_result == n->result)
         return false;
-    r->shown = n->result;
-    r->shown_ns = n->wall_ns;
+    r->listed_result = n->result;
+    r->listed_result_ns = n->wall_ns;
     return true;
 }
 
-bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_result *n)
+bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
 {
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, n->row.topic);
-    const struct kap_state *st = t ? find_to_change(t, n->row.id) : NULL;
+    const struct kap_state *st = t ? find_and_prefetch(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
-    struct kap_nflog_entry *r = o ? receipt_with(o, n) : NULL;
-    const bool is_shown = r && show_result(o, r, n);
+    struct kap_nflog_entry *r = o ? find_entry_for_result(o, n) : NULL;
+    const bool is_list_changed = r && update_listed_result(o, r, n);
     if (t && kap_is_contact(n->handler))
         kap_escalation_note_attempt(ts, t, n);
     /* A failed attempt reaches followers only as a change of the row, and so changes nothing else. */
-    if (r && (is_shown || n->result != KAP_RESULT_RETRYING)) {
-        const bool needs_reconcile = note_result(r, n);
+    if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
+        const bool needs_reconcile = apply_result(r, n);
         if (needs_reconcile || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
-            kap_row_wake(ts, o, 0);
-        kap_row_changed(ts, o);
+            kap_row_set_timer(ts, o, 0);
+        kap_row_note_change(ts, o);
     }
     kap_unlock(&ts->lock);
-    return is_shown;
+    return is_list_changed;
 }
 
-bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
+bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
 {
     bool found = false;
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     for (size_t i = 0; o && i < o->nflog_count; i++)
-        found |= o->nflog[i].confirmed != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
+        found |= o->nflog[i].confirmed_level != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
     kap_unlock(&ts->lock);
     return found;
 }
@@ -471,9 +477,9 @@ static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap
 {
     unsigned levels = 0;
     const struct kap_active_alert *other;
-    for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert, &at));)
-        for (size_t i = 0; other != o && other->alert == o->alert && i < other->nflog_count; i++)
-            if (other->nflog[i].destination.options == to.options && other->nflog[i].confirmed == other->level)
+    for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert_hash, &at));)
+        for (size_t i = 0; other != o && other->alert_hash == o->alert_hash && i < other->nflog_count; i++)
+            if (other->nflog[i].destination.options == to.options && other->nflog[i].confirmed_level == other->level)
                 levels |= 1U << other->level;
     return levels;
 }
@@ -488,7 +494,7 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
         return levels;
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *r = o ? receipt_with(o, &n) : NULL;
+    const struct kap_nflog_entry *r = o ? find_entry_for_result(o, &n) : NULL;
     if (r && (kap_nflog_get_levels(r) || ev->level != KAP_LEVEL_OK))
         levels = kap_nflog_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
     kap_unlock(&ts->lock);

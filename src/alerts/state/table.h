@@ -23,8 +23,9 @@ struct kap_decision {
     size_t n, cap;
     struct kap_str *in_order; /* those of them that get the events of all IDs in order */
     size_t nin_order, in_order_cap;
-    bool is_held;         /* by a silence, an acknowledgement or an inhibition */
-    struct kap_buf *note; /* set by the caller: gets the argument of kap_topics_follow(); NULL: nobody follows */
+    bool is_muted; /* by a silence, an acknowledgement or an inhibition */
+    struct kap_buf
+        *note; /* set by the caller: gets the argument of kap_topics_apply_as_follower(); NULL: nobody follows */
 };
 void kap_decision_done(struct kap_decision *d);
 
@@ -56,16 +57,17 @@ struct kap_alert_table_driver {
     bool (*has_followers)(void *ctx);
     bool (*has_pending)(void *ctx, struct kap_row_name row); /* deliveries; with the lock held */
     void (*wake)(void *ctx);                                 /* kap_topics_run() has work; any thread */
-    /* The topic lacks the handlers in the script of a task that does not run here: see kap_topics_recall(). */
-    void (*recall)(void *ctx, struct kap_str topic);
-    bool (*task)(void *ctx, struct kap_str id, struct kap_task_facts *ret); /* false: tasks are not known yet */
-    struct kap_graph *(*graph)(void *ctx, struct kap_str task);             /* a reference; NULL: there is none */
+    /* The topic lacks the handlers in the script of a task that does not run here: see kap_topics_load_inlines(). */
+    void (*load_inlines)(void *ctx, struct kap_str topic);
+    bool (*get_task)(void *ctx, struct kap_str id, struct kap_task_facts *ret); /* false: tasks are not known yet */
+    struct kap_graph *(*get_graph)(void *ctx, struct kap_str task);             /* a reference; NULL: there is none */
     /* The first open alerts of the same incident that began earlier, at most `most`. Strings are in the arena. */
-    size_t (*elders)(void *ctx, const struct kap_listed_alert *a, struct kap_arena *arena, struct kap_row_name *ret,
-                     size_t most);
-    struct kap_storm (*storm)(void *ctx, const struct kap_listed_alert *a);
+    size_t (*find_earlier_alerts)(void *ctx, const struct kap_listed_alert *a, struct kap_arena *arena,
+                                  struct kap_row_name *ret, size_t most);
+    struct kap_storm (*find_storm)(void *ctx, const struct kap_listed_alert *a);
     /* The alert has joined an incident that is acknowledged, and is to be acknowledged in the same way. */
-    void (*cover)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns);
+    void (*copy_acknowledgement)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
+                                 int64_t expires_ns);
 };
 
 /* ---- events ---- */
@@ -78,7 +80,8 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
 /* As the leader: handlers may have received an older event after this one, which is the state of its ID. */
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret);
 /* As a follower: applies an entry with the leader's note. `is_new`: it is of kap_topics_apply(). */
-void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new, int64_t now_ns);
+void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new,
+                                  int64_t now_ns);
 
 /* Identifies a notification among those of its row and handler. `time_ns`: of the latest event of the row at that time. */
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth);
@@ -93,9 +96,9 @@ struct kap_notification_result {
 };
 /* On every member when a delivery has ended; on the leader also after a failed attempt, which the driver then logs as a
  * change of the row if this function returns true. True: lists show another result now. */
-bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_result *r);
+bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *r);
 /* Whether the latest notification that has arrived at the handler was a problem. */
-bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
+bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
 /* For handlers with `alert_per_level`: the bits (1 << level) of the other levels that the delivery of this event has to end. They
  * follow from the results of earlier deliveries. If these are not known, or `ts` is NULL, all levels count. Any thread. */
 unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
@@ -105,7 +108,7 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
 /* Reviews some of the rows that are due, if this member `decides`. Returns in how many nanoseconds to call it again;
  * INT64_MAX: after kap_alert_table_driver.wake() or the next input. */
 int64_t kap_topics_run(struct kap_topics *ts, bool decides);
-void kap_topics_follows(struct kap_topics *ts); /* another member leads, or none does */
+void kap_topics_stop_leading(struct kap_topics *ts); /* another member leads, or none does */
 
 /* Commands, for kap_topics_execute() on the leader. Each is idempotent. Any thread. */
 /* The group of an alert node has got its first message in this run. The leader continues, moves or ends its rows. */
@@ -133,7 +136,7 @@ bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row,
                          struct kap_buf *out); /* false: there is none */
 /* A row that has nothing but its event. Its handlers are taken to know that event. */
 void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out);
-bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret); /* borrowed from it */
+bool kap_packed_row_get_event(struct kap_str packed, struct kap_str *ret); /* borrowed from it */
 struct kap_row_times {
     int64_t event_ns;   /* the data time of its event */
     int64_t changed_ns; /* wall clock: the latest change of its level; event_ns if the row does not have that */
@@ -153,7 +156,7 @@ struct kap_row_merge {
 bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
                           struct kap_row_merge how);
 /* At the start: the event was stored, but not the row that it led to. */
-void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last);
+void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct kap_event *last);
 /* For what release 0.2.0 has stored beside its states. False: the row is not such a one. */
 bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
                                 enum kap_level level, int64_t wall_ns);
@@ -164,22 +167,22 @@ bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, i
 /* The state with which the group of an alert node begins: that of the same group of the task in the node's anonymous topic,
  * else in the named one, else in that of another node of an earlier run, as the numbers of nodes may have changed. *ret has
  * no strings. *ret_continues: the leader needs kap_command_continue(). */
-bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
-                        bool *ret_continues);
+bool kap_topics_restore_group(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_event_state *ret,
+                              bool *ret_continues);
 /* The time of the latest event of the group's alerts that are open since an earlier run, and that the node has not
  * continued yet. INT64_MIN: there are none. */
-int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_lookup *who);
+int64_t kap_topics_get_earlier_run_time(struct kap_topics *ts, const struct kap_alert_lookup *who);
 /* Counts the alerts that the table has ended, and not their nodes. A node then compares its levels with the table. */
-const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts);
+const _Atomic uint32_t *kap_topics_get_end_counter(const struct kap_topics *ts);
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev);
-enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row);
+enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_name row);
 /* Calls fn with each open alert of the topic that was sent to the handler with these options. fn must not call the registry. */
 void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const void *options,
                           void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
-bool kap_topics_alert_timestamps(struct kap_topics *ts, struct kap_row_name row,
-                                 struct kap_alert_timestamps *ret); /* false: it has none */
+bool kap_topics_get_timestamps(struct kap_topics *ts, struct kap_row_name row,
+                               struct kap_alert_timestamps *ret); /* false: it has none */
 /* Whether the silence lasted until its alerts are OK, and the table shows that all of them have been. */
-bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s);
+bool kap_topics_is_silence_over(struct kap_topics *ts, const struct kap_silence *s);
 
 struct kap_next_step {
     uint32_t step; /* from 0 */
@@ -196,7 +199,8 @@ struct kap_unreached_alerts { /* open alerts that did not get where they should 
     struct kap_str id;          /* one of the alerts */
     size_t n;
 };
-void kap_unreached_text(const struct kap_unreached_alerts *u, struct kap_buf *out); /* one sentence for an operator */
+void kap_unreached_write_text(const struct kap_unreached_alerts *u,
+                              struct kap_buf *out); /* one sentence for an operator */
 void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached_alerts *u),
                                void *ctx);
 

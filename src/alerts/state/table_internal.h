@@ -17,7 +17,7 @@ enum kap_mute_reason { KAP_MUTED_SILENCE = 1, KAP_MUTED_ACKNOWLEDGED = 2, KAP_MU
 /* --- what the driver is to do when the lock was released --- */
 
 struct kap_effect {
-    enum { KAP_EFFECT_NOTIFY, KAP_EFFECT_CHANGED, KAP_EFFECT_RAISE, KAP_EFFECT_COVER } kind;
+    enum { KAP_EFFECT_NOTIFY, KAP_EFFECT_CHANGED, KAP_EFFECT_RAISE, KAP_EFFECT_COPY_ACK } kind;
     struct kap_event *ev;         /* a reference; for NOTIFY and RAISE */
     struct kap_handler *internal; /* a reference; NULL: `handler` is an external one */
     struct kap_str handler, by, note;
@@ -34,57 +34,58 @@ struct kap_effects {
 /* The leader's look at one row. */
 struct kap_reconcile {
     struct kap_topics *ts;
-    struct kap_active_alert *o;
+    struct kap_active_alert *alert;
     struct kap_effects *effects;
     int64_t now_ns;  /* wall clock; later than all times in the receipts and escalations */
     int64_t wake_ns; /* when the result may change by time alone */
-    const struct kap_row_name *elders;
-    size_t nelders;
+    const struct kap_row_name *earlier_alerts;
+    size_t nearlier_alerts;
     struct kap_storm storm;
     /* made when they are needed */
-    struct kap_event *latest, *shown;
-    unsigned holds;
-    bool has_holds;
+    struct kap_event *latest, *representative;
+    unsigned mutes;
+    bool has_cached_mutes;
 };
 
 /* rows.c */
 struct kap_active_alert *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
-struct kap_row_name kap_row_name_of(const struct kap_active_alert *o);
+struct kap_row_name kap_row_get_name(const struct kap_active_alert *o);
 void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_active_alert *o);
 /* The occurrence of the state; an empty one if it has none. */
-struct kap_active_alert *kap_row_active_alert(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
-                                              const struct kap_sym *rule);
+struct kap_active_alert *kap_row_ensure_active_alert(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
+                                                     const struct kap_sym *rule);
 void kap_row_set_rule(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_sym *rule);
 void kap_row_set_level(struct kap_topics *ts, struct kap_active_alert *o, enum kap_level level, int64_t time_ns,
                        int64_t wall_ns);
-void kap_row_changed(struct kap_topics *ts, struct kap_active_alert *o); /* after each change of its cells */
-void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns);            /* frees occurrences that have ended */
-int64_t kap_rows_expire_at(const struct kap_topics *ts);
+void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o); /* after each change of its cells */
+void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns);                /* frees occurrences that have ended */
+int64_t kap_rows_get_next_expiry(const struct kap_topics *ts);
 /* Iterates over the rows of the same alert, `o` among them, and over all with this task and ID. *at is 0 at first. */
 struct kap_active_alert *kap_row_next_of_alert(const struct kap_topics *ts, const struct kap_active_alert *o,
                                                size_t *at);
 struct kap_active_alert *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
                                               size_t *at);
 /* The event that has the level of the row; until the next call. It is the latest one, unless the ID is shared. */
-struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_active_alert *o);
-struct kap_event *kap_row_event(const struct kap_active_alert *o, struct kap_str bytes); /* owned, never NULL */
-const struct kap_sym *kap_row_other_topic(const struct kap_active_alert *o); /* of its alert node; NULL: none */
+struct kap_str kap_row_get_representative(struct kap_topics *ts, const struct kap_active_alert *o);
+struct kap_event *kap_row_decode_event(const struct kap_active_alert *o, struct kap_str bytes); /* owned, never NULL */
+const struct kap_sym *kap_row_get_other_topic(const struct kap_active_alert *o); /* of its alert node; NULL: none */
 
 /* sources.c */
-uint64_t kap_alert_source_key(struct kap_str task, struct kap_str group);
+uint64_t kap_alert_source_make_key(struct kap_str task, struct kap_str group);
 struct kap_alert_source *kap_alert_source_find(const struct kap_active_alert *o, const struct kap_sym *rule,
                                                uint64_t key);
 /* Whether an earlier run of the same alert has raised it, and the node with this rule has not continued it yet. */
-bool kap_alert_source_awaits(const struct kap_alert_source *s, const struct kap_sym *rule);
+bool kap_alert_source_is_of_old_run(const struct kap_alert_source *s, const struct kap_sym *rule);
 void kap_alert_source_forget_event(struct kap_alert_source *s);
 void kap_alert_source_index(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s);
 void kap_alert_source_unindex(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s);
 void kap_alert_source_drop(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s);
 /* Before and after the event replaces the state. */
 void kap_sources_prepare(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev);
-void kap_sources_note(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev, int64_t wall_ns);
-struct kap_event *kap_alert_source_event(struct kap_topics *ts, const struct kap_active_alert *o,
-                                         const struct kap_alert_source *s); /* owned; NULL: it is not kept */
+void kap_sources_apply_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                             int64_t wall_ns);
+struct kap_event *kap_alert_source_decode_event(struct kap_topics *ts, const struct kap_active_alert *o,
+                                                const struct kap_alert_source *s); /* owned; NULL: it is not kept */
 void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s,
                                const struct kap_sym *rule);
 /* Ends the sources for which `reason` returns a text, which becomes the message after the ID; "": the message stays. */
@@ -93,8 +94,8 @@ void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct k
 
 /* inhibitors.c */
 void kap_inhibitor_set(struct kap_alert_source *s, const struct kap_event *ev); /* one that is not counted */
-void kap_inhibitor_count(struct kap_topics *ts, struct kap_alert_source *s, bool is_open);
-bool kap_inhibitors_hold(const struct kap_topics *ts, const struct kap_event *ev);
+void kap_inhibitor_update_count(struct kap_topics *ts, struct kap_alert_source *s, bool is_open);
+bool kap_inhibitors_mute_event(const struct kap_topics *ts, const struct kap_event *ev);
 
 /* inhibitions.c */
 /* After each change of the row's level, labels or tasks. `latest`: its latest event if that is at hand, else NULL. */
@@ -107,34 +108,34 @@ void kap_inhibitions_free_all(struct kap_topics *ts);
 
 /* due_notifications.c */
 /* `o` NULL: the row has no occurrence. */
-unsigned kap_due_holds(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_event *ev,
-                       int64_t wall_ns);
-bool kap_due_is_held(const struct kap_handler *h, unsigned holds);
-/* Calls fn with the acknowledgement that the row has in any topic of its alert node. `wall_ns`: see kap_silences_taken(). */
-bool kap_due_acknowledgement(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns,
-                             void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
-                             void *ctx);
+unsigned kap_due_get_mutes(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_event *ev,
+                           int64_t wall_ns);
+bool kap_due_is_muted(const struct kap_handler *h, unsigned mutes);
+/* Calls fn with the acknowledgement that the row has in any topic of its alert node. `wall_ns`: see kap_silences_find_ack(). */
+bool kap_due_find_acknowledgement(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns,
+                                  void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                                  void *ctx);
 struct kap_new_event {
     struct kap_topic *topic;
-    struct kap_active_alert *o; /* NULL: the row has none */
+    struct kap_active_alert *alert; /* NULL: the row has none */
     struct kap_event *ev;
-    unsigned holds;
+    unsigned mutes;
     int64_t wall_ns;
     bool was_open, has_changed; /* the level of the row, before the event and by it */
     bool needs_reconcile;       /* a result */
 };
-bool kap_due_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
-void kap_due_after_event(struct kap_new_event *e);
-bool kap_due_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h);
+bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
+void kap_due_finish_event(struct kap_new_event *e);
+bool kap_due_decide_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h);
 void kap_due_reconcile(struct kap_reconcile *v);
-void kap_due_assume(struct kap_reconcile *v);
+void kap_due_assume_nflog(struct kap_reconcile *v);
 /* For contacts as well. */
-struct kap_nflog_entry *kap_due_nflog_entry(struct kap_reconcile *v, const struct kap_handler *h);
+struct kap_nflog_entry *kap_due_ensure_nflog_entry(struct kap_reconcile *v, const struct kap_handler *h);
 bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *h, const struct kap_nflog_entry *r);
 bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level previous);
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h);
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level previous);
-bool kap_due_is_on(struct kap_reconcile *v, const struct kap_handler *h);
+bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
 
 /* acknowledgements.c */
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
@@ -143,36 +144,36 @@ void kap_acknowledgement_reconcile(struct kap_reconcile *v); /* after kap_escala
 /* escalation.c */
 void kap_escalation_reconcile(struct kap_reconcile *v);
 void kap_escalation_convert(struct kap_reconcile *v);
-bool kap_escalation_asks_for_elders(const struct kap_active_alert *o, int64_t wall_ns);
+bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns);
 bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
                             int64_t wall_ns);
-const struct kap_steps *kap_escalation_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns);
+const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns);
 void kap_escalation_forget_steps(struct kap_topics *ts);
 void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r);
 
 /* storms.c */
 bool kap_storm_applies(const struct kap_topics *ts, const struct kap_handler *h);
 /* The receipt of another row that makes a page of this one needless; NULL: there is none. */
-const struct kap_nflog_entry *kap_storm_page(const struct kap_reconcile *v, const struct kap_handler *h);
+const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v, const struct kap_handler *h);
 bool kap_storm_keeps_page(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h);
 void kap_storm_reconcile(struct kap_reconcile *v,
                          bool has_changed); /* last; `has_changed`: the review has sent something */
 void kap_storm_index(struct kap_topics *ts, struct kap_active_alert *o, uint32_t key); /* 0: it holds no page */
 
 /* reconcile.c */
-void kap_row_wake(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns); /* 0: now */
-void kap_row_sleep(struct kap_topics *ts, struct kap_active_alert *o);
+void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns); /* 0: now */
+void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o);
 void kap_alert_table_timers_init(struct kap_topics *ts);
-struct kap_event *kap_reconcile_latest(struct kap_reconcile *v);
-struct kap_event *kap_reconcile_shown(struct kap_reconcile *v);
-unsigned kap_reconcile_holds(struct kap_reconcile *v);
+struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v);
+struct kap_event *kap_reconcile_get_representative(struct kap_reconcile *v);
+unsigned kap_reconcile_get_mutes(struct kap_reconcile *v);
 void kap_reconcile_done(struct kap_reconcile *v);
 static inline void kap_reconcile_again(struct kap_reconcile *v, int64_t at_ns)
 {
     v->wake_ns = at_ns < v->wake_ns ? at_ns : v->wake_ns;
 }
 struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row);
-void kap_effects_changed(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o);
+void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o);
 void kap_effects_run(struct kap_topics *ts, struct kap_effects *all); /* without the lock; empties them */
 
 /* tasks.c */
@@ -189,10 +190,11 @@ struct kap_task_rules {
     bool has_nodes;        /* of the present run */
     struct kap_task_node *nodes;
     size_t nnodes;
-    int64_t silence_ns; /* see kap_rule_silence_of() */
+    int64_t max_gap_ns; /* see kap_rule_get_max_gap() */
 };
 void kap_tasks_note_rule(struct kap_topics *ts, const struct kap_sym *rule);
-const struct kap_task_rules *kap_task_rules_of(const struct kap_topics *ts, struct kap_str task); /* NULL: not known */
+const struct kap_task_rules *kap_task_rules_find(const struct kap_topics *ts,
+                                                 struct kap_str task); /* NULL: not known */
 bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *rule);
 void kap_tasks_reconcile(struct kap_reconcile *v);
 void kap_tasks_forget_all(struct kap_topics *ts);
@@ -204,22 +206,22 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns);
 /* False: another row reports the alert, or nobody wants changes. */
 bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_event *ev,
                                      struct kap_alert_change *ret);
-void kap_alert_table_note_of_reconcile(const struct kap_active_alert *o, const struct kap_effect *e,
-                                       struct kap_buf *out);
-void kap_alert_table_note_former(struct kap_topics *ts, const struct kap_nflog_entry *r,
-                                 struct kap_buf *name); /* name may be NULL */
+void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out);
+void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r,
+                                struct kap_buf *name); /* name may be NULL */
 /* Gives the row of that topic these cells, which may be NULL, and the event. Takes the cells. */
-struct kap_state *kap_table_put(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_active_alert *o, enum kap_level sent);
-const struct kap_sym *kap_alert_table_rule_of(const struct kap_topic *t, const struct kap_event *ev);
+struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                          struct kap_active_alert *o, enum kap_level sent);
+const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev);
 
 /* list.c */
-void kap_listed_alert_facts(struct kap_listed_alert *a,
-                            const struct kap_active_alert *o); /* without those of its event */
+void kap_listed_alert_init(struct kap_listed_alert *a,
+                           const struct kap_active_alert *o); /* without those of its event */
 void kap_listed_alerts_unref(struct kap_listed_alerts *all);
 struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_t now_ns); /* a reference, or NULL */
 
-#define KAP_POSTED_NS (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
+#define KAP_POSTED_LIFETIME_NS \
+    (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
 
 /* It is a firing that its sender has resolved, and posts with its start are ignored. */
 static inline bool kap_alert_source_is_resolved(const struct kap_alert_source *s, int64_t wall_ns)

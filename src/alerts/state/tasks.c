@@ -11,9 +11,10 @@
 #define POLL_NS KAP_S
 #define STOPPED_NS (2 * KAP_S)     /* a task that is defined again is disabled for a shorter time */
 #define ORPHAN_NS (5 * KAP_MINUTE) /* a task that is defined again within this time continues with its alerts */
-#define FOLLOWS_NS (10 * KAP_S)    /* published alerts wait this much longer, as their end is usually published too */
+#define PUBLISHED_DELAY_NS \
+    (10 * KAP_S) /* published alerts wait this much longer, as their end is usually published too */
 
-static int64_t run_of(const struct kap_alert_rule *rule)
+static int64_t get_run_start(const struct kap_alert_rule *rule)
 {
     int64_t run_ns;
     return kap_str_to_i64(rule->run, &run_ns) ? run_ns : 0;
@@ -33,10 +34,10 @@ void kap_tasks_note_rule(struct kap_topics *ts, const struct kap_sym *text)
         t->oldest_run_ns = INT64_MAX;
         (void)kap_map_put(ts->table.tasks, rule.task, t);
     }
-    t->oldest_run_ns = KAP_MIN(t->oldest_run_ns, run_of(&rule));
+    t->oldest_run_ns = KAP_MIN(t->oldest_run_ns, get_run_start(&rule));
 }
 
-const struct kap_task_rules *kap_task_rules_of(const struct kap_topics *ts, struct kap_str task)
+const struct kap_task_rules *kap_task_rules_find(const struct kap_topics *ts, struct kap_str task)
 {
     const struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
     return t && t->since_ns ? t : NULL;
@@ -46,11 +47,11 @@ const struct kap_task_rules *kap_task_rules_of(const struct kap_topics *ts, stru
 bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *text)
 {
     const struct kap_alert_rule rule = kap_rule_read(text);
-    const struct kap_task_rules *t = run_of(&rule) ? kap_task_rules_of(ts, rule.task) : NULL;
+    const struct kap_task_rules *t = get_run_start(&rule) ? kap_task_rules_find(ts, rule.task) : NULL;
     return t && t->is_stopped;
 }
 
-static void forget(struct kap_topics *ts, struct kap_str task)
+static void forget_task(struct kap_topics *ts, struct kap_str task)
 {
     struct kap_task_rules *t = kap_map_del(ts->table.tasks, task);
     ts->table.latest_rule = NULL;
@@ -63,7 +64,7 @@ void kap_tasks_forget_all(struct kap_topics *ts)
 {
     struct kap_str task;
     for (size_t i = 0; kap_map_next(ts->table.tasks, &i, &task, NULL);)
-        forget(ts, task);
+        forget_task(ts, task);
 }
 
 /* --- asking the driver --- */
@@ -73,14 +74,15 @@ static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
     kap_free(t->nodes);
     t->nodes = KAP_ARRAY(struct kap_task_node, g->n + 1);
     t->nnodes = 0;
-    t->silence_ns = 0;
+    t->max_gap_ns = 0;
     t->has_nodes = true;
     for (size_t i = 0; i < g->n; i++) {
         if (!g->nodes[i]->type->has_handlers)
             continue;
-        t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name), kap_rule_hashes_of(g->nodes[i]),
+        t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name),
+                                                        kap_rule_compute_hashes(g->nodes[i]),
                                                         kap_rule_deletes_groups(g->nodes[i]) };
-        t->silence_ns = KAP_MAX(t->silence_ns, kap_rule_silence_of(g->nodes[i]));
+        t->max_gap_ns = KAP_MAX(t->max_gap_ns, kap_rule_get_max_gap(g->nodes[i]));
     }
 }
 
@@ -97,11 +99,11 @@ static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int
     return t->is_stopped != was_stopped || (differs && facts.status == KAP_TASK_IS_DELETED);
 }
 
-static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes, int64_t wall_ns)
+static bool refresh_task(struct kap_topics *ts, struct kap_str task, bool needs_nodes, int64_t wall_ns)
 {
     const struct kap_alert_table_driver *d = &ts->opts.driver;
     struct kap_task_facts facts;
-    if (!d->task || !d->task(d->ctx, task, &facts))
+    if (!d->get_task || !d->get_task(d->ctx, task, &facts))
         return false;
     kap_lock(&ts->lock);
     struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
@@ -109,7 +111,7 @@ static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes
     needs_nodes = t && facts.status == KAP_TASK_RUNS && !t->has_nodes &&
                   (needs_nodes || t->oldest_run_ns != facts.run_ns);
     kap_unlock(&ts->lock);
-    struct kap_graph *g = needs_nodes ? d->graph(d->ctx, task) : NULL;
+    struct kap_graph *g = needs_nodes ? d->get_graph(d->ctx, task) : NULL;
     if (!g)
         return has_changed;
     kap_graph_settle(g); /* the hashes of rules need the lineages, which a graph that has not run lacks */
@@ -120,7 +122,7 @@ static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes
     return true;
 }
 
-static void reconcile_rows(struct kap_topics *ts, const struct kap_map *tasks)
+static void schedule_task_rows(struct kap_topics *ts, const struct kap_map *tasks)
 {
     struct kap_active_alert *o;
     kap_lock(&ts->lock);
@@ -129,27 +131,27 @@ static void reconcile_rows(struct kap_topics *ts, const struct kap_map *tasks)
             struct kap_alert_source *s = &o->sources[k];
             if (s->expires_ns || !kap_map_get(tasks, kap_rule_read(s->rule).task))
                 continue;
-            kap_inhibitor_count(ts, s, true);
+            kap_inhibitor_update_count(ts, s, true);
             kap_inhibitions_index_row(ts, o, NULL);
-            kap_row_wake(ts, o, 0);
+            kap_row_set_timer(ts, o, 0);
         }
     kap_unlock(&ts->lock);
 }
 
 void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes)
 {
-    if (!refresh(ts, task, needs_nodes, kap_clock_wall(ts->opts.clock)))
+    if (!refresh_task(ts, task, needs_nodes, kap_clock_wall(ts->opts.clock)))
         return;
     struct kap_map *one = kap_map_new();
     (void)kap_map_put(one, task, ts);
-    reconcile_rows(ts, one);
+    schedule_task_rows(ts, one);
     kap_map_free(one);
 }
 
 /* A deleted task is known until its alerts have ended. Then the leader is asked to delete its anonymous topics. */
-static bool is_over(const struct kap_task_rules *t, int64_t wall_ns)
+static bool is_long_deleted(const struct kap_task_rules *t, int64_t wall_ns)
 {
-    return t->facts.status == KAP_TASK_IS_DELETED && wall_ns - t->since_ns > ORPHAN_NS + 3 * FOLLOWS_NS;
+    return t->facts.status == KAP_TASK_IS_DELETED && wall_ns - t->since_ns > ORPHAN_NS + 3 * PUBLISHED_DELAY_NS;
 }
 
 static bool has_rows(const struct kap_topics *ts, struct kap_str task)
@@ -169,14 +171,14 @@ static void forget_unused(struct kap_topics *ts, struct kap_str task, int64_t wa
     const struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
     const bool is_deleted = t->facts.status == KAP_TASK_IS_DELETED;
     const int64_t deleted_ns = t->since_ns; /* A run that began later belongs to a new task with the same ID. */
-    const bool goes = is_deleted ? is_over(t, wall_ns) && !has_rows(ts, task) : ts->table.nopen == 0;
+    const bool is_unused = is_deleted ? is_long_deleted(t, wall_ns) && !has_rows(ts, task) : ts->table.nopen == 0;
     kap_unlock(&ts->lock);
-    if (!goes || (is_deleted && kap_topics_owes_ends(ts, task)))
+    if (!is_unused || (is_deleted && kap_topics_has_due_recoveries(ts, task)))
         return;
     if (is_deleted)
         kap_topics_forget_task(ts, task, deleted_ns);
     kap_lock(&ts->lock);
-    forget(ts, task);
+    forget_task(ts, task);
     kap_unlock(&ts->lock);
 }
 
@@ -184,19 +186,19 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     struct kap_str task;
-    if (!ts->opts.driver.task || kap_map_len(table->tasks) == 0) /* only this thread changes the map */
+    if (!ts->opts.driver.get_task || kap_map_len(table->tasks) == 0) /* only this thread changes the map */
         return INT64_MAX;
     if (wall_ns < table->polled_ns + POLL_NS && wall_ns >= table->polled_ns)
         return table->polled_ns + POLL_NS;
     table->polled_ns = wall_ns;
     struct kap_map *changed = kap_map_new();
     for (size_t i = 0; kap_map_next(table->tasks, &i, &task, NULL);) {
-        if (refresh(ts, task, false, wall_ns))
+        if (refresh_task(ts, task, false, wall_ns))
             (void)kap_map_put(changed, task, ts);
         forget_unused(ts, task, wall_ns);
     }
     if (kap_map_len(changed))
-        reconcile_rows(ts, changed);
+        schedule_task_rows(ts, changed);
     kap_map_free(changed);
     return wall_ns + POLL_NS;
 }
@@ -205,7 +207,7 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 
 /* Why the present run ends an alert of an earlier one whose group has not come back; NULL: it keeps it. A barrier that has lost
  * its state does not delete a group that was silent by then. */
-static const char *reason_of_run(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
+static const char *get_orphan_reason(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
 {
     const char *reason = "no longer has this alert";
     for (size_t i = 0; i < t->nnodes && reason; i++)
@@ -215,13 +217,13 @@ static const char *reason_of_run(const struct kap_task_rules *t, const struct ka
 }
 
 /* A task that is renamed is deleted, and a newer one reports the same event ID. */
-static bool is_succeeded(const struct kap_topics *ts, const struct kap_active_alert *o,
-                         const struct kap_alert_source *s)
+static bool has_successor_task(const struct kap_topics *ts, const struct kap_active_alert *o,
+                               const struct kap_alert_source *s)
 {
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(o->rule);
-    const struct kap_task_rules *t = s->expires_ns || s->is_latest ? NULL : kap_task_rules_of(ts, was.task);
+    const struct kap_task_rules *t = s->expires_ns || s->has_latest_event ? NULL : kap_task_rules_find(ts, was.task);
     return t && t->is_stopped && t->facts.status == KAP_TASK_IS_DELETED && !kap_str_eq(was.task, is.task) &&
-           run_of(&is) > run_of(&was);
+           get_run_start(&is) > get_run_start(&was);
 }
 
 struct orphans {
@@ -234,16 +236,19 @@ static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
     struct orphans *all = ctx;
     struct kap_reconcile *v = all->v;
     const struct kap_alert_rule rule = kap_rule_read(s->rule);
-    const struct kap_task_rules *t = s->expires_ns ? NULL : kap_task_rules_of(v->ts, rule.task);
+    const struct kap_task_rules *t = s->expires_ns ? NULL : kap_task_rules_find(v->ts, rule.task);
     int64_t at_ns = s->expires_ns && s->level != KAP_LEVEL_OK ? s->expires_ns : INT64_MAX;
     *all->reason = '\0';
     if (t && t->facts.status == KAP_TASK_IS_DELETED) {
-        at_ns = is_succeeded(v->ts, v->o, s) ? 0 : t->since_ns + ORPHAN_NS + (v->o->is_published ? FOLLOWS_NS : 0);
+        at_ns = has_successor_task(v->ts, v->alert, s)
+                    ? 0
+                    : t->since_ns + ORPHAN_NS + (v->alert->is_published ? PUBLISHED_DELAY_NS : 0);
         snprintf(all->reason, sizeof all->reason, "the task %.*s was removed", KAP_STR_ARG(rule.task));
-    } else if (t && t->has_nodes && !v->o->is_published && rule.hashes.naming && run_of(&rule) < t->facts.run_ns &&
-               reason_of_run(t, &rule)) {
-        at_ns = t->since_ns + ORPHAN_NS + t->silence_ns;
-        snprintf(all->reason, sizeof all->reason, "the task %.*s %s", KAP_STR_ARG(rule.task), reason_of_run(t, &rule));
+    } else if (t && t->has_nodes && !v->alert->is_published && rule.hashes.naming &&
+               get_run_start(&rule) < t->facts.run_ns && get_orphan_reason(t, &rule)) {
+        at_ns = t->since_ns + ORPHAN_NS + t->max_gap_ns;
+        snprintf(all->reason, sizeof all->reason, "the task %.*s %s", KAP_STR_ARG(rule.task),
+                 get_orphan_reason(t, &rule));
     }
     if (at_ns > v->now_ns)
         kap_reconcile_again(v, at_ns);
@@ -253,8 +258,8 @@ static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
 void kap_tasks_reconcile(struct kap_reconcile *v)
 {
     /* A source without its event ends without a recovery, which would be wrong while its successor has the problem. */
-    for (size_t i = 0; i < v->o->nsources; i++)
-        if (is_succeeded(v->ts, v->o, &v->o->sources[i]))
-            kap_alert_source_forget_event(&v->o->sources[i]);
-    kap_sources_end(v->ts, v->o, v->effects, reason_to_end, &(struct orphans){ .v = v });
+    for (size_t i = 0; i < v->alert->nsources; i++)
+        if (has_successor_task(v->ts, v->alert, &v->alert->sources[i]))
+            kap_alert_source_forget_event(&v->alert->sources[i]);
+    kap_sources_end(v->ts, v->alert, v->effects, reason_to_end, &(struct orphans){ .v = v });
 }

@@ -12,7 +12,7 @@ struct kap_topics *kap_topics_new(const struct kap_topics_options *opts)
     if (!ts->opts.clock)
         ts->opts.clock = &kap_clock_system;
     ts->topics = kap_map_new();
-    ts->quiet.next_ns = opts->forget_after_ns > 0 ? 0 : INT64_MAX;
+    ts->compaction.next_ns = opts->forget_after_ns > 0 ? 0 : INT64_MAX;
     kap_alert_table_init(ts);
     kap_mutex_init(&ts->lock, "state/topics");
     return ts;
@@ -64,9 +64,9 @@ void kap_topics_free(struct kap_topics *ts)
     for (i = 0; i < ts->nwaiting; i++)
         kap_handler_unref(ts->waiting[i]);
     kap_free((void *)ts->waiting);
-    kap_retired_free(&ts->retired);
-    kap_buf_done(&ts->packed);
-    kap_compaction_done(&ts->quiet);
+    kap_retired_done(&ts->retired);
+    kap_buf_done(&ts->scratch);
+    kap_compaction_done(&ts->compaction);
     kap_mutex_destroy(&ts->lock);
     kap_free(ts);
 }
@@ -76,7 +76,7 @@ struct kap_topic *kap_topics_find(struct kap_topics *ts, struct kap_str name)
     return kap_map_get(ts->topics, name);
 }
 
-struct kap_topic *kap_topics_make(struct kap_topics *ts, struct kap_str name)
+struct kap_topic *kap_topics_find_or_add(struct kap_topics *ts, struct kap_str name)
 {
     struct kap_topic *t = kap_topics_find(ts, name);
     if (t)
@@ -87,11 +87,11 @@ struct kap_topic *kap_topics_make(struct kap_topics *ts, struct kap_str name)
     return t;
 }
 
-struct kap_topic *kap_topics_for_event(struct kap_topics *ts, struct kap_str name)
+struct kap_topic *kap_topics_get_for_event(struct kap_topics *ts, struct kap_str name)
 {
-    struct kap_topic *t = kap_topics_make(ts, name);
-    const bool task_runs_here = t->ninlines > 0 && !t->closed; /* its topic may have been deleted meanwhile */
-    t->shown = t->shown || task_runs_here || !kap_topic_is_anonymous(name);
+    struct kap_topic *t = kap_topics_find_or_add(ts, name);
+    const bool task_runs_here = t->ninlines > 0 && !t->is_closed; /* its topic may have been deleted meanwhile */
+    t->is_listed = t->is_listed || task_runs_here || !kap_topic_is_anonymous(name);
     return t;
 }
 
@@ -103,7 +103,7 @@ enum kap_level kap_topic_level(const struct kap_topic *t)
     return KAP_LEVEL_OK;
 }
 
-void kap_topics_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret)
+void kap_topics_get_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     *ret = (struct kap_handler_env){ 0 };
     if (ts->opts.env)
@@ -120,7 +120,7 @@ void kap_topics_set_schedules(struct kap_topics *ts, const struct kap_schedules 
 
 /* --- states --- */
 
-struct kap_event_state kap_state_view(const struct kap_state *st, struct kap_arena *arena)
+struct kap_event_state kap_state_summarize(const struct kap_state *st, struct kap_arena *arena)
 {
     struct kap_event_state s = {
         .level = st->level, .time_ns = st->time_ns, .message = KAP_STR(""), .details = KAP_STR("")
@@ -131,33 +131,34 @@ struct kap_event_state kap_state_view(const struct kap_state *st, struct kap_are
         return s;
     s.duration_ns = ev->duration_ns;
     s.message = kap_arena_str(arena, ev->message);
-    s.details = kap_arena_str(arena, kap_event_details(ev, ev->arena));
+    s.details = kap_arena_str(arena, kap_event_get_details(ev, ev->arena));
     kap_event_unref(ev);
     return s;
 }
 
-bool kap_topics_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_event_state *ret,
-                      struct kap_arena *arena)
+bool kap_topics_get_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                          struct kap_event_state *ret, struct kap_arena *arena)
 {
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st) {
         struct kap_state *whole = arena ? kap_state_copy(ts, t, st) : NULL;
-        *ret = kap_state_view(whole ? whole : st, arena);
+        *ret = kap_state_summarize(whole ? whole : st, arena);
         kap_state_free(whole);
     }
     kap_unlock(&ts->lock);
     return st;
 }
 
-bool kap_topics_pack(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_buf *ret)
+bool kap_topics_get_encoded_event(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                                  struct kap_buf *ret)
 {
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st)
-        kap_buf_add(ret, kap_state_event(ts, t, st));
+        kap_buf_add(ret, kap_state_get_event(ts, t, st));
     kap_unlock(&ts->lock);
     return st;
 }
@@ -175,12 +176,12 @@ void kap_topics_run_internal(struct kap_topics *ts, struct kap_handler *h, struc
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     if (kap_is_quarantined(&work))
         return;
-    kap_topics_env(ts, h->type, &env);
+    kap_topics_get_env(ts, h->type, &env);
     h->tick_ns = h->type->collect(h->options, h->state, &env, ev, now_ns);
-    if (!h->tick_ns || h->is_waiting)
+    if (!h->tick_ns || h->is_awaiting_tick)
         return;
     kap_lock(&ts->lock);
-    h->is_waiting = true;
+    h->is_awaiting_tick = true;
     KAP_GROW(ts->waiting, ts->waiting_cap, ts->nwaiting + 1);
     ts->waiting[ts->nwaiting++] = kap_handler_ref(h);
     kap_unlock(&ts->lock);
@@ -200,8 +201,8 @@ static void release_idle(struct kap_topics *ts)
     kap_lock(&ts->lock);
     for (size_t i = 0; i < ts->nwaiting; i++) {
         struct kap_handler *h = ts->waiting[i];
-        h->is_waiting = h->tick_ns != 0;
-        if (h->is_waiting)
+        h->is_awaiting_tick = h->tick_ns != 0;
+        if (h->is_awaiting_tick)
             ts->waiting[left++] = h;
         else
             kap_handler_unref(h);
@@ -210,17 +211,17 @@ static void release_idle(struct kap_topics *ts)
     kap_unlock(&ts->lock);
 }
 
-static void earliest(struct kap_handler *h, void *ctx)
+static void update_earliest_tick(struct kap_handler *h, void *ctx)
 {
     int64_t *next = ctx;
     *next = KAP_MIN(*next, h->tick_ns);
 }
 
-int64_t kap_topics_next(struct kap_topics *ts)
+int64_t kap_topics_get_next_tick(struct kap_topics *ts)
 {
     kap_lock(&ts->lock);
-    int64_t next = KAP_MIN(kap_retired_next(&ts->retired), ts->quiet.next_ns);
-    each_waiting(ts, earliest, &next);
+    int64_t next = KAP_MIN(kap_retired_next(&ts->retired), ts->compaction.next_ns);
+    each_waiting(ts, update_earliest_tick, &next);
     kap_unlock(&ts->lock);
     return next;
 }
@@ -230,7 +231,7 @@ struct due {
     int64_t now_ns;
 };
 
-static void take_due(struct kap_handler *h, void *ctx)
+static void collect_if_due(struct kap_handler *h, void *ctx)
 {
     struct due *d = ctx;
     if (h->tick_ns > d->now_ns)
@@ -242,15 +243,15 @@ static void take_due(struct kap_handler *h, void *ctx)
 static void report_forgotten(struct kap_topics *ts, struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
-        if (ts->opts.store.forget)
-            ts->opts.store.forget(ts->opts.store.ctx, kap_str(gone->v[i].topic), kap_str(gone->v[i].id));
+        if (ts->opts.store.forget_state)
+            ts->opts.store.forget_state(ts->opts.store.ctx, kap_str(gone->v[i].topic), kap_str(gone->v[i].id));
         kap_free(gone->v[i].topic);
         kap_free(gone->v[i].id);
     }
     kap_free(gone->v);
 }
 
-static void note_removed(void *ctx, struct kap_str topic, struct kap_str id)
+static void on_handler_freed(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_forgotten *gone = ctx;
     KAP_GROW(gone->v, gone->cap, gone->n + 1);
@@ -262,7 +263,7 @@ static void note_removed(void *ctx, struct kap_str topic, struct kap_str id)
 static void report_removed_handlers(struct kap_topics *ts, struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
-        struct kap_handler *h = kap_topics_handler(ts, kap_str(gone->v[i].topic), kap_str(gone->v[i].id));
+        struct kap_handler *h = kap_topics_find_handler(ts, kap_str(gone->v[i].topic), kap_str(gone->v[i].id));
         if (!h && ts->opts.store.forget_handler)
             ts->opts.store.forget_handler(ts->opts.store.ctx, kap_str(gone->v[i].topic), kap_str(gone->v[i].id));
         kap_handler_unref(h);
@@ -277,7 +278,7 @@ static void run_due(struct kap_topics *ts, struct due *d)
     for (size_t i = 0; i < d->in.n; i++) {
         struct kap_handler *h = d->in.v[i];
         struct kap_handler_env env;
-        kap_topics_env(ts, h->type, &env);
+        kap_topics_get_env(ts, h->type, &env);
         h->tick_ns = h->type->tick(h->options, h->state, &env, d->now_ns);
         kap_handler_unref(h);
     }
@@ -288,28 +289,28 @@ void kap_topics_finish(struct kap_topics *ts)
 {
     struct due d = { .now_ns = INT64_MAX };
     kap_lock(&ts->lock);
-    each_waiting(ts, take_due, &d);
+    each_waiting(ts, collect_if_due, &d);
     kap_unlock(&ts->lock);
     run_due(ts, &d);
 }
 
-void kap_topics_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns)
+void kap_topics_note_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns)
 {
     struct due d = { .now_ns = INT64_MAX };
     kap_lock(&ts->lock);
-    each_waiting(ts, take_due, &d);
+    each_waiting(ts, collect_if_due, &d);
     kap_unlock(&ts->lock);
     for (size_t i = 0; i < d.in.n; i++) {
         struct kap_handler *h = d.in.v[i];
-        if (h->type->published)
-            h->type->published(h->options, h->state, ev, now_ns);
+        if (h->type->on_published)
+            h->type->on_published(h->options, h->state, ev, now_ns);
         kap_handler_unref(h);
     }
     kap_free((void *)d.in.v);
 }
 
 /* A topic without handlers goes with its last state, as it would at a restart. Its next event creates it again. */
-static void drop_emptied(struct kap_topics *ts, const struct kap_forgotten *gone)
+static void drop_emptied_topics(struct kap_topics *ts, const struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
         const struct kap_str name = kap_str(gone->v[i].topic);
@@ -325,19 +326,19 @@ int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
     struct kap_forgotten gone = { 0 }, handlers = { 0 };
     const bool all_delivered = ts->opts.store.all_delivered && ts->opts.store.all_delivered(ts->opts.store.ctx);
     kap_lock(&ts->lock);
-    each_waiting(ts, take_due, &d);
-    kap_retired_tick(&ts->retired, now_ns, all_delivered, note_removed, &handlers);
+    each_waiting(ts, collect_if_due, &d);
+    kap_retired_tick(&ts->retired, now_ns, all_delivered, on_handler_freed, &handlers);
     kap_compaction_tick(ts, now_ns, &gone);
-    drop_emptied(ts, &gone);
+    drop_emptied_topics(ts, &gone);
     kap_unlock(&ts->lock);
     report_forgotten(ts, &gone);
     report_removed_handlers(ts, &handlers);
     run_due(ts, &d);
     release_idle(ts);
-    return kap_topics_next(ts);
+    return kap_topics_get_next_tick(ts);
 }
 
-size_t kap_topics_bytes(struct kap_topics *ts)
+size_t kap_topics_count_bytes(struct kap_topics *ts)
 {
     size_t bytes = 0, i = 0;
     void *t;
@@ -357,8 +358,8 @@ void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
     if (t) {
-        t->closed = true;
-        t->shown = false;
+        t->is_closed = true;
+        t->is_listed = false;
         t->collected = 0;
         /* A driver that takes no commands, such as the backtest, has no log. Other drivers call kap_topics_forget_runs(). */
         if (!ts->opts.persist && !ts->opts.driver.command)
@@ -371,11 +372,11 @@ void kap_topics_delete(struct kap_topics *ts, struct kap_str topic)
 {
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
-    if (t && t->closed)
+    if (t && t->is_closed)
         kap_topics_retire_inlines(ts, t);
     if (t && (t->ndefined || t->ninlines)) {
         kap_states_drop(ts, t);
-        t->shown = false;
+        t->is_listed = false;
         t->collected = 0;
     } else if (t) {
         kap_map_del(ts->topics, topic);
@@ -398,7 +399,7 @@ static bool is_of_later_run(struct kap_topics *ts, const struct kap_topic *t, in
     for (size_t i = 0; (st = kap_table_next(&t->states, &i));) {
         struct kap_str run;
         int64_t run_ns;
-        if (kap_event_packed_run(kap_state_event(ts, t, st), &run) && kap_str_to_i64(run, &run_ns) &&
+        if (kap_encoded_event_get_run(kap_state_get_event(ts, t, st), &run) && kap_str_to_i64(run, &run_ns) &&
             run_ns > last_run_ns)
             return true;
     }
@@ -440,7 +441,7 @@ static bool has_states(struct kap_topics *ts, struct kap_str topic)
     return has;
 }
 
-void kap_topics_delete_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
+void kap_topics_delete_task_topics(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
     /* If topics are not persisted, a topic without rows may belong to the next run, which has not raised an event yet. */

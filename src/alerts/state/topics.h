@@ -24,12 +24,13 @@ struct kap_topics;
 struct kap_topic_store { /* each may be NULL; the store reports its own failures */
     void *ctx;
     void (*delete_topic)(void *ctx, struct kap_str topic);
-    void (*forget)(void *ctx, struct kap_str topic,
-                   struct kap_str id); /* the state of an ID that did not change for a long time */
+    void (*forget_state)(void *ctx, struct kap_str topic,
+                         struct kap_str id); /* the state of an ID that did not change for a long time */
     void (*forget_handler)(void *ctx, struct kap_str topic,
-                           struct kap_str id);           /* its task was removed, and everything is delivered */
-    void (*past)(void *ctx, const struct kap_event *ev); /* a loaded alert has ended too long ago to be listed */
-    bool (*all_delivered)(void *ctx);                    /* no event waits for a handler; called by kap_topics_tick() */
+                           struct kap_str id); /* its task was removed, and everything is delivered */
+    void (*report_old_alert)(void *ctx,
+                             const struct kap_event *ev); /* a loaded alert has ended too long ago to be listed */
+    bool (*all_delivered)(void *ctx); /* no event waits for a handler; called by kap_topics_tick() */
 };
 
 struct kap_topics_options {
@@ -43,7 +44,7 @@ struct kap_topics_options {
     void *env_ctx;
     /* Reports a new handler whose events cannot be delivered (foresee() of its type). May be NULL. Any thread, without
      * locks. */
-    void (*foreseen)(void *env_ctx, struct kap_str topic, const struct kap_handler *h, const char *why);
+    void (*precheck_failed)(void *env_ctx, struct kap_str topic, const struct kap_handler *h, const char *why);
     const struct kap_clock *clock; /* NULL: the system's */
     struct kap_alert_table_driver driver;
     struct kap_silences *silences;     /* borrowed; NULL: there are none */
@@ -59,34 +60,35 @@ void kap_topics_set_schedules(struct kap_topics *ts, const struct kap_schedules 
 /* ---- internal handlers ---- */
 
 /* Runs internal handlers whose time has come. Returns when to call it next; INT64_MAX: never. kap_topics_apply() may
- * make that time earlier: call kap_topics_next() after it. */
+ * make that time earlier: call kap_topics_get_next_tick() after it. */
 int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns);
 /* Internal handlers publish what they have collected, before the server stops. */
 void kap_topics_finish(struct kap_topics *ts);
-/* On followers: see kap_handler_type.published. */
-void kap_topics_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns);
+/* On followers: see kap_handler_type.on_published. */
+void kap_topics_note_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns);
 /* Passes each event that internal handlers have collected to `fn`, which must not use the topics. Another member takes
  * these items in the same order; they replace what its handlers have collected. False: the item is damaged. */
 void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)(void *ctx, struct kap_str item),
                                void *ctx);
-bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns);
-int64_t kap_topics_next(struct kap_topics *ts);
-size_t kap_topics_bytes(struct kap_topics *ts); /* the size of the events of all states */
+bool kap_topics_load_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns);
+int64_t kap_topics_get_next_tick(struct kap_topics *ts);
+size_t kap_topics_count_bytes(struct kap_topics *ts); /* the size of the events of all states */
 
 /* ---- states ---- */
 
 /* The state of an event ID; strings only if there is an arena for copies. False: there is no state. */
-bool kap_topics_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_event_state *ret,
-                      struct kap_arena *arena);
+bool kap_topics_get_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                          struct kap_event_state *ret, struct kap_arena *arena);
 /* Appends the latest event of that ID in binary form (alerts/state/event.h). */
-bool kap_topics_pack(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_buf *ret);
+bool kap_topics_get_encoded_event(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                                  struct kap_buf *ret);
 
 /* ---- topics ---- */
 
 /* The number of handlers that an alert node gets from the configuration: kinds whose section is enabled and `global`,
  * unless the script has a handler of that kind. *changes_only: one such section has `state-changes-only`, whether the
  * script has that kind or not. */
-size_t kap_topics_globals(struct kap_topics *ts, const struct kap_graph_node *node, bool *changes_only);
+size_t kap_topics_count_globals(struct kap_topics *ts, const struct kap_graph_node *node, bool *changes_only);
 /* Opens the anonymous topic of an alert node. Handlers get the IDs "slack0", "post1", ..: the kind and the position in
  * the script, followed by the global ones. Opening it again replaces them. */
 enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
@@ -94,12 +96,12 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
 void kap_topics_close(struct kap_topics *ts, struct kap_str topic);
 /* Whether the event is for handlers in the script of a task that does not run here, and these handlers are not known.
  * The task runs on other members, was changed there, or ended before the server was started. */
-bool kap_topics_lacks_script(struct kap_topics *ts, const struct kap_event *ev);
+bool kap_topics_lacks_inlines(struct kap_topics *ts, const struct kap_event *ev);
 /* Adds these handlers, from the node as it is in the run of the task that began at `run_ns`. */
-enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
-                                  int64_t run_ns, struct kap_error *err);
+enum kap_status kap_topics_load_inlines(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                        int64_t run_ns, struct kap_error *err);
 /* Whether the topic has defined handlers or events. */
-bool kap_topics_knows(struct kap_topics *ts, struct kap_str topic);
+bool kap_topics_has_topic(struct kap_topics *ts, struct kap_str topic);
 /* Deletes the topic with its states, but not the definitions of its handlers. Unknown topics are ignored. The store is not
  * told: this applies a deletion of the leader, which users request with kap_command_delete_topic(). */
 void kap_topics_delete(struct kap_topics *ts, struct kap_str topic);
@@ -107,7 +109,7 @@ void kap_topics_delete(struct kap_topics *ts, struct kap_str topic);
  * kap_command_forget_task() to the driver, so the task's rows stay until the log has the leader's decision. */
 void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns);
 /* Whether handlers in the task's script have open incidents, or have notified people. */
-bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task);
+bool kap_topics_has_due_recoveries(struct kap_topics *ts, struct kap_str task);
 
 /* ---- handlers ---- */
 
@@ -124,10 +126,10 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
 bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
 /* A reference to the instance, for delivery: a contact, the defined handler, a retired one (alerts/notify/retired_handlers.h), or
  * a former destination that is owed an end. NULL: there is none. */
-struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
+struct kap_handler *kap_topics_find_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
 /* Whether the handler `id` has the destination of `former`, which was removed and still makes its pending deliveries. */
-bool kap_topics_succeeds(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former);
-void kap_topics_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret);
+bool kap_topics_is_successor(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former);
+void kap_topics_get_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret);
 
 /* ---- responses of the API; statuses: KAP_EINVAL 400, KAP_ENOTFOUND 404, others 500 ---- */
 

@@ -71,7 +71,7 @@ void kap_topics_drop_collected(struct kap_topics *ts)
     kap_unlock(&ts->lock);
 }
 
-bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns)
+bool kap_topics_load_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns)
 {
     struct kap_reader r = { .in = item };
     const struct kap_str topic = kap_get_bytes(&r, "topic"), id = kap_get_bytes(&r, "handler");
@@ -81,7 +81,7 @@ bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64
     struct kap_error err;
     if (r.bad || age_ns > INT64_MAX || kap_event_decode(r.in, &ev, &err) != KAP_OK)
         return false;
-    struct kap_handler *h = kap_topics_handler(ts, topic, id);
+    struct kap_handler *h = kap_topics_find_handler(ts, topic, id);
     if (h && h->type->each_collected) {
         if (is_first)
             clear_state(h);

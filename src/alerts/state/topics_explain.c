@@ -5,15 +5,15 @@
 #include "alerts/state/routing.h"
 #include "base/mem.h"
 
-struct view {
+struct query {
     const struct kap_topic *topic;
     const struct kap_event *ev;
     int64_t wall_ns;
     struct kap_topics *ts;
-    const struct kap_active_alert *o; /* NULL: the event is of the past, or its row has none */
+    const struct kap_active_alert *alert; /* NULL: the event is of the past, or its row has none */
 };
 
-static enum kap_unsent_reason explain_inhibition(const struct view *v, struct kap_buf *out)
+static enum kap_unsent_reason explain_inhibition(const struct query *v, struct kap_buf *out)
 {
     struct kap_str id;
     const struct kap_active_alert *source = kap_inhibitions_find_source(v->ts, v->ev, &id);
@@ -25,30 +25,30 @@ static enum kap_unsent_reason explain_inhibition(const struct view *v, struct ka
     return KAP_UNSENT_INHIBITED;
 }
 
-static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match,
-                                        struct kap_buf *mismatch)
+static enum kap_unsent_reason find_unsent_reason(const struct query *v, const struct kap_handler *h, const char *match,
+                                                 struct kap_buf *mismatch)
 {
     if (h->disabled)
         return KAP_UNSENT_DISABLED;
-    if (!kap_handler_is_on(h, v->wall_ns))
+    if (!kap_handler_is_in_hours(h, v->wall_ns))
         return KAP_UNSENT_HOURS;
     const uint64_t address = kap_handler_has_groups(h) ? kap_group_find_address(h, v->ev) : h->destination.address;
-    const struct kap_nflog_entry *r = v->o ? kap_nflog_find(v->o, h->name, address) : NULL;
+    const struct kap_nflog_entry *r = v->alert ? kap_nflog_find(v->alert, h->name, address) : NULL;
     if (r && kap_due_is_refused(r, h))
         return KAP_UNSENT_REFUSED;
     if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
         return KAP_UNSENT_MATCH;
-    if (v->o && kap_inhibitors_hold(v->ts, v->ev))
+    if (v->alert && kap_inhibitors_mute_event(v->ts, v->ev))
         return explain_inhibition(v, mismatch);
-    if (v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule))
+    if (v->alert && v->alert->level && kap_rule_is_stopped(v->ts, v->alert->rule))
         return KAP_UNSENT_STOPPED;
-    if (r && r->is_behind && kap_handler_has_groups(h) &&
-        !kap_due_is_held(h, kap_due_holds(v->ts, v->o, v->ev, v->wall_ns))) {
+    if (r && r->is_out_of_date && kap_handler_has_groups(h) &&
+        !kap_due_is_muted(h, kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))) {
         kap_groups_explain_wait(h, v->ev, mismatch);
         return KAP_UNSENT_MATCH;
     }
-    if (!v->o || v->ev->quiet || v->ev->no_external || !kap_handler_has_missed_row(h, v->o) ||
-        kap_due_holds(v->ts, v->o, v->ev, v->wall_ns))
+    if (!v->alert || v->ev->is_quiet || v->ev->is_internal_only || !kap_handler_has_missed_row(h, v->alert) ||
+        kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))
         return KAP_UNSENT_NO_REASON;
     kap_buf_adds(mismatch, "it did not exist or match at the alert's latest event, and waits for the next one");
     return KAP_UNSENT_MATCH;
@@ -70,34 +70,35 @@ static bool has_contacts(const struct kap_active_alert *o)
     return false;
 }
 
-static void show_contact(void *ctx, struct kap_str contact)
+static void report_contact(void *ctx, struct kap_str contact)
 {
     const struct contacts *c = ctx;
     c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, c->mismatch, c->reason });
 }
 
 /* A handler that escalates alerts notifies by its contacts. Those that were notified have a time. */
-static void show_receiver(const struct view *v, const struct kap_handler *h, const char *match,
-                          void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+static void report_handler(const struct query *v, const struct kap_handler *h, const char *match,
+                           void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
-    const enum kap_unsent_reason reason = reason_of(v, h, match, &mismatch);
+    const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
     const struct kap_schedules *e = &v->ts->schedules;
     struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
                           kap_buf_str(&mismatch).p };
-    if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->o)))
-        e->contacts(e->ctx, *(const struct kap_str *)h->options, show_contact, &c);
+    if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
+        e->contacts(e->ctx, *(const struct kap_str *)h->options, report_contact, &c);
     else
         fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, c.mismatch, reason });
 }
 
-static void each_receiver(const struct view *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+static void report_all_handlers(const struct query *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r),
+                                void *ctx)
 {
     const struct kap_topic *t = v->topic;
     for (size_t i = 0; i < t->ninlines; i++)
-        show_receiver(v, t->inlines[i], "", fn, ctx);
+        report_handler(v, t->inlines[i], "", fn, ctx);
     for (size_t i = 0; i < t->ndefined; i++)
-        show_receiver(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
+        report_handler(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
 }
 
 void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
@@ -107,10 +108,10 @@ void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struc
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
-    if (st &&
-        kap_event_decode(st->active_alert ? kap_row_shown_bytes(ts, st->active_alert) : kap_state_event(ts, t, st), &ev,
-                         NULL) == KAP_OK)
-        each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->active_alert }, fn, ctx);
+    if (st && kap_event_decode(st->active_alert ? kap_row_get_representative(ts, st->active_alert)
+                                                : kap_state_get_event(ts, t, st),
+                               &ev, NULL) == KAP_OK)
+        report_all_handlers(&(struct query){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->active_alert }, fn, ctx);
     kap_event_unref(ev);
     kap_unlock(&ts->lock);
 }
@@ -121,6 +122,6 @@ void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
-        each_receiver(&(struct view){ t, ev, wall_ns, ts, NULL }, fn, ctx);
+        report_all_handlers(&(struct query){ t, ev, wall_ns, ts, NULL }, fn, ctx);
     kap_unlock(&ts->lock);
 }

@@ -40,7 +40,7 @@ void kap_defined_done(struct kap_defined_handler *d)
     release_defined(d);
 }
 
-const struct kap_handler_type *kap_topics_type(const struct kap_topics *ts, const char *kind)
+const struct kap_handler_type *kap_topics_find_type(const struct kap_topics *ts, const char *kind)
 {
     for (const struct kap_handler_type *const *t = ts->opts.types; t && *t; t++)
         if (strcmp((*t)->kind, kind) == 0)
@@ -50,24 +50,24 @@ const struct kap_handler_type *kap_topics_type(const struct kap_topics *ts, cons
 
 bool kap_topics_sends_incidents(const struct kap_topics *ts, const struct kap_handler_spec *spec)
 {
-    const struct kap_handler_type *type = kap_topics_type(ts, spec->kind);
+    const struct kap_handler_type *type = kap_topics_find_type(ts, spec->kind);
     const enum kap_deliver deliver = spec->rules.deliver || !type ? spec->rules.deliver : type->deliver;
     return deliver == KAP_DELIVER_INCIDENT;
 }
 
-static enum kap_status instance(struct kap_topics *ts, const struct kap_handler_spec *spec, struct kap_handler **ret,
-                                struct kap_error *err)
+static enum kap_status create_handler(struct kap_topics *ts, const struct kap_handler_spec *spec,
+                                      struct kap_handler **ret, struct kap_error *err)
 {
-    const struct kap_handler_type *type = kap_topics_type(ts, spec->kind);
+    const struct kap_handler_type *type = kap_topics_find_type(ts, spec->kind);
     if (!type)
         return kap_fail(err, KAP_EINTERNAL, "unsupported action kind \"%s\"", spec->kind);
     struct kap_handler_env env;
-    kap_topics_env(ts, type, &env);
+    kap_topics_get_env(ts, type, &env);
     return kap_handler_new(type, spec, &env, ret, err);
 }
 
 /* The position of a definition, or the one at which to insert it. */
-static size_t place_of(const struct kap_topic *t, struct kap_str id, bool *found)
+static size_t find_defined_index(const struct kap_topic *t, struct kap_str id, bool *found)
 {
     size_t i = 0;
     while (i < t->ndefined && kap_str_cmp(t->defined[i].handler->id, id) < 0)
@@ -80,7 +80,7 @@ enum kap_status kap_topics_check_handler(struct kap_topics *ts, const struct kap
                                          struct kap_error *err)
 {
     struct kap_handler *h;
-    KAP_TRY(instance(ts, spec, &h, err));
+    KAP_TRY(create_handler(ts, spec, &h, err));
     enum kap_status status = kap_options_check(h->type, h->options, err);
     if (status == KAP_OK)
         status = kap_handler_try_texts(h, err);
@@ -90,7 +90,7 @@ enum kap_status kap_topics_check_handler(struct kap_topics *ts, const struct kap
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, kap_str(spec->topic));
     if (t)
-        place_of(t, kap_str(spec->id), &taken);
+        find_defined_index(t, kap_str(spec->id), &taken);
     kap_unlock(&ts->lock);
     if (taken && create)
         return kap_fail(err, KAP_EEXIST, "cannot register handler, handler with ID \"%s\" already exists", spec->id);
@@ -115,24 +115,24 @@ static struct kap_handler_spec copy_spec(const struct kap_handler_spec *s)
 
 void kap_topics_precheck(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h)
 {
-    const char *why = h->type->precheck && ts->opts.foreseen ? h->type->precheck(h->options, NULL) : NULL;
+    const char *why = h->type->precheck && ts->opts.precheck_failed ? h->type->precheck(h->options, NULL) : NULL;
     if (why)
-        ts->opts.foreseen(ts->opts.env_ctx, topic, h, why);
+        ts->opts.precheck_failed(ts->opts.env_ctx, topic, h, why);
 }
 
 enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_handler_spec *spec,
                                        struct kap_error *err)
 {
     struct kap_handler *h;
-    KAP_TRY(instance(ts, spec, &h, err));
+    KAP_TRY(create_handler(ts, spec, &h, err));
     kap_topics_precheck(ts, kap_str(spec->topic), h);
     const struct kap_defined_handler d = { .spec = copy_spec(spec), .handler = h };
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_make(ts, kap_str(spec->topic));
-    t->shown |= !kap_topic_is_anonymous(kap_str(spec->topic));
+    struct kap_topic *t = kap_topics_find_or_add(ts, kap_str(spec->topic));
+    t->is_listed |= !kap_topic_is_anonymous(kap_str(spec->topic));
     bool found;
-    const size_t at = place_of(t, h->id, &found);
-    kap_topic_changed(ts, t);
+    const size_t at = find_defined_index(t, h->id, &found);
+    kap_topic_mark_changed(ts, t);
     if (found) {
         h->replaces_ns = kap_clock_wall(ts->opts.clock);
         release_defined(&t->defined[at]);
@@ -143,7 +143,7 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
     }
     t->defined[at] = d;
     kap_unlock(&ts->lock);
-    kap_alert_table_call_driver(ts);
+    kap_alert_table_wake_driver(ts);
     return KAP_OK;
 }
 
@@ -152,16 +152,16 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
     bool found = false;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
-    const size_t at = t ? place_of(t, id, &found) : 0;
+    const size_t at = t ? find_defined_index(t, id, &found) : 0;
     if (found) {
         kap_retired_add(&ts->retired, topic, kap_handler_ref(t->defined[at].handler));
         kap_defined_done(&t->defined[at]);
-        kap_topic_changed(ts, t);
+        kap_topic_mark_changed(ts, t);
         t->ndefined--;
         memmove(t->defined + at, t->defined + at + 1, (t->ndefined - at) * sizeof *t->defined);
     }
     kap_unlock(&ts->lock);
-    kap_alert_table_call_driver(ts);
+    kap_alert_table_wake_driver(ts);
     return found;
 }
 
@@ -176,7 +176,7 @@ bool kap_topics_has_handlers(struct kap_topics *ts, struct kap_str topic)
     return has_some;
 }
 
-struct kap_handler *kap_topic_handler(const struct kap_topic *t, const struct kap_sym *id)
+struct kap_handler *kap_topic_find_handler(const struct kap_topic *t, const struct kap_sym *id)
 {
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
@@ -185,24 +185,24 @@ struct kap_handler *kap_topic_handler(const struct kap_topic *t, const struct ka
     return NULL;
 }
 
-struct kap_handler *kap_topics_contact(struct kap_topics *ts, struct kap_str id)
+struct kap_handler *kap_topics_find_contact(struct kap_topics *ts, struct kap_str id)
 {
     return ts->schedules.contact ? ts->schedules.contact(ts->schedules.ctx, id) : NULL;
 }
 
 /* With the lock held. */
-static struct kap_handler *former_handler(struct kap_topics *ts, struct kap_str id)
+static struct kap_handler *get_former_handler(struct kap_topics *ts, struct kap_str id)
 {
-    struct kap_former_destination *f = kap_map_get(ts->table.formers, id);
+    struct kap_former_destination *f = kap_map_get(ts->table.former_destinations, id);
     if (!f || f->handler)
         return f ? kap_handler_ref(f->handler) : NULL;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    const struct kap_handler_type *type = kap_topics_type(ts, kap_destination_kind(f->options, arena));
+    const struct kap_handler_type *type = kap_topics_find_type(ts, kap_destination_kind(f->options, arena));
     struct kap_handler_env env;
     struct kap_error err;
     if (!type)
         return NULL;
-    kap_topics_env(ts, type, &env);
+    kap_topics_get_env(ts, type, &env);
     if (kap_destination_open(f->options, type, id, &env, &f->handler, &err) == KAP_OK)
         return kap_handler_ref(f->handler);
     kap_log_often(KAP_LOG_ERROR, "alert", "cannot send the end of an alert to a former destination",
@@ -210,7 +210,7 @@ static struct kap_handler *former_handler(struct kap_topics *ts, struct kap_str 
     return NULL;
 }
 
-struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
+struct kap_handler *kap_topics_find_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
 {
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
@@ -220,21 +220,23 @@ struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str top
     if (h)
         kap_handler_ref(h);
     else
-        h = kap_is_contact(id) ? kap_topics_contact(ts, id) : kap_retired_get(&ts->retired, topic, id);
+        h = kap_is_contact(id) ? kap_topics_find_contact(ts, id) : kap_retired_get(&ts->retired, topic, id);
     if (!h)
-        h = former_handler(ts, id);
+        h = get_former_handler(ts, id);
     kap_unlock(&ts->lock);
     if (h && h->disabled)
         kap_handler_unref(KAP_STEAL(h));
     return h;
 }
 
-bool kap_topics_succeeds(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former)
+bool kap_topics_is_successor(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former)
 {
     kap_lock(&ts->lock);
     struct kap_handler *removed = kap_retired_get(&ts->retired, topic, former);
     const struct kap_topic *t = removed ? kap_topics_find(ts, topic) : NULL;
-    const struct kap_handler *h = t && !kap_topic_handler(t, removed->name) ? kap_topic_handler(t, kap_sym(id)) : NULL;
+    const struct kap_handler *h = t && !kap_topic_find_handler(t, removed->name)
+                                      ? kap_topic_find_handler(t, kap_sym(id))
+                                      : NULL;
     const bool succeeds = h && h->destination.address == removed->destination.address;
     kap_unlock(&ts->lock);
     kap_handler_unref(removed);

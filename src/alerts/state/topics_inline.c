@@ -5,10 +5,10 @@
 #include "base/mem.h"
 
 /* The configuration that a handler without options uses, if it is enabled and global; else NULL. */
-static const void *global_config(struct kap_topics *ts, const struct kap_handler_type *type)
+static const void *find_global_config(struct kap_topics *ts, const struct kap_handler_type *type)
 {
     struct kap_handler_env env;
-    kap_topics_env(ts, type, &env);
+    kap_topics_get_env(ts, type, &env);
     for (size_t i = 0; i < env.nconfigs; i++) {
         const void *config = (const char *)env.config + i * type->config_size;
         if (kap_service_flag(type, config, "enabled") && kap_service_flag(type, config, "global") &&
@@ -26,12 +26,12 @@ static bool has_inline(const struct kap_graph_node *node, const struct kap_handl
     return false;
 }
 
-size_t kap_topics_globals(struct kap_topics *ts, const struct kap_graph_node *node, bool *changes_only)
+size_t kap_topics_count_globals(struct kap_topics *ts, const struct kap_graph_node *node, bool *changes_only)
 {
     size_t n = 0;
     *changes_only = false;
     for (const struct kap_handler_type *const *t = ts->opts.types; t && *t; t++) {
-        const void *config = (*t)->method ? global_config(ts, *t) : NULL;
+        const void *config = (*t)->method ? find_global_config(ts, *t) : NULL;
         if (!config)
             continue;
         *changes_only |= kap_service_flag(*t, config, "state-changes-only");
@@ -50,7 +50,7 @@ static enum kap_status add_inlines(struct kap_topics *ts, const struct kap_graph
 {
     for (size_t i = 0; i < node->nhandlers; i++) {
         struct kap_handler_env env;
-        kap_topics_env(ts, node->handlers[i].type, &env);
+        kap_topics_get_env(ts, node->handlers[i].type, &env);
         KAP_AUTO_FREE char *id = kap_asprintf("%s%zu", node->handlers[i].type->kind, i);
         KAP_GROW(to->v, to->cap, to->n + 1);
         KAP_TRY(kap_handler_new_inline(&node->handlers[i], node->graph, kap_str(id), &env, &to->v[to->n], err));
@@ -63,10 +63,10 @@ static enum kap_status add_globals(struct kap_topics *ts, const struct kap_graph
                                    struct kap_error *err)
 {
     for (const struct kap_handler_type *const *t = ts->opts.types; t && *t; t++) {
-        if (!(*t)->method || has_inline(node, *t) || !global_config(ts, *t))
+        if (!(*t)->method || has_inline(node, *t) || !find_global_config(ts, *t))
             continue;
         struct kap_handler_env env;
-        kap_topics_env(ts, *t, &env);
+        kap_topics_get_env(ts, *t, &env);
         char none[] = "";
         KAP_AUTO_FREE char *id = kap_asprintf("%s%zu", (*t)->kind, to->n);
         const struct kap_handler_spec spec = { .topic = none, .id = id, .kind = none, .match = none };
@@ -77,7 +77,7 @@ static enum kap_status add_globals(struct kap_topics *ts, const struct kap_graph
     return KAP_OK;
 }
 
-static void drop_made(const struct inlines *made)
+static void free_inlines(const struct inlines *made)
 {
     for (size_t i = 0; i < made->n; i++)
         kap_handler_unref(made->v[i]);
@@ -85,8 +85,8 @@ static void drop_made(const struct inlines *made)
 }
 
 /* An array of references. */
-static enum kap_status make_all(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
-                                struct inlines *ret, struct kap_error *err)
+static enum kap_status create_inlines(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                      struct inlines *ret, struct kap_error *err)
 {
     enum kap_status status = add_inlines(ts, node, ret, err);
     for (size_t i = 0; status == KAP_OK && i < ret->n; i++)
@@ -94,7 +94,7 @@ static enum kap_status make_all(struct kap_topics *ts, struct kap_str topic, con
     if (status == KAP_OK)
         status = add_globals(ts, node, ret, err);
     if (status != KAP_OK)
-        drop_made(ret);
+        free_inlines(ret);
     else if (ret->n)
         ret->v = kap_realloc((void *)ret->v, ret->n * sizeof *ret->v); /* they are kept for long */
     return status;
@@ -106,13 +106,13 @@ static void put_inlines(struct kap_topics *ts, struct kap_topic *t, struct inlin
     kap_topics_retire_inlines(ts, t);
     t->inlines = made.v;
     t->ninlines = made.n;
-    kap_topic_changed(ts, t);
+    kap_topic_mark_changed(ts, t);
 }
 
 /* The value of the node's property topic(); NULL: not set. */
-static const struct kap_sym *topic_of(const struct kap_graph_node *node)
+static const struct kap_sym *get_named_topic(const struct kap_graph_node *node)
 {
-    const struct kap_str topic = kap_rule_topic_of(node);
+    const struct kap_str topic = kap_rule_get_topic(node);
     return topic.n ? kap_sym(topic) : NULL;
 }
 
@@ -120,67 +120,67 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
                                 struct kap_error *err)
 {
     struct inlines made = { 0 };
-    KAP_TRY(make_all(ts, topic, node, &made, err));
+    KAP_TRY(create_inlines(ts, topic, node, &made, err));
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_make(ts, topic);
+    struct kap_topic *t = kap_topics_find_or_add(ts, topic);
     put_inlines(ts, t, made);
-    t->named = topic_of(node);
-    t->shown = true;
-    t->closed = false;
-    t->recalled_ns = 0;
+    t->named = get_named_topic(node);
+    t->is_listed = true;
+    t->is_closed = false;
+    t->inlines_run_ns = 0;
     kap_unlock(&ts->lock);
-    kap_alert_table_call_driver(ts);
+    kap_alert_table_wake_driver(ts);
     return KAP_OK;
 }
 
-enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
-                                  int64_t run_ns, struct kap_error *err)
+enum kap_status kap_topics_load_inlines(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                        int64_t run_ns, struct kap_error *err)
 {
     struct inlines made = { 0 };
-    KAP_TRY(make_all(ts, topic, node, &made, err));
+    KAP_TRY(create_inlines(ts, topic, node, &made, err));
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_make(ts, topic);
+    struct kap_topic *t = kap_topics_find_or_add(ts, topic);
     if (t->ninlines == 0 && made.n == 0) {
-        t->recalled_ns = run_ns;
-    } else if (t->ninlines == 0 || (t->closed && run_ns > t->recalled_ns)) {
+        t->inlines_run_ns = run_ns;
+    } else if (t->ninlines == 0 || (t->is_closed && run_ns > t->inlines_run_ns)) {
         put_inlines(ts, t, made);
-        t->named = topic_of(node);
-        t->closed = true;
-        t->recalled_ns = run_ns;
+        t->named = get_named_topic(node);
+        t->is_closed = true;
+        t->inlines_run_ns = run_ns;
         made = (struct inlines){ 0 };
     }
     kap_unlock(&ts->lock);
-    drop_made(&made); /* the task has started here meanwhile */
+    free_inlines(&made); /* the task has started here meanwhile */
     return KAP_OK;
 }
 
-bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run)
+bool kap_topic_lacks_inlines(const struct kap_topic *t, struct kap_str run)
 {
     int64_t run_ns;
-    return (t->closed || t->ninlines == 0) && kap_topic_is_anonymous(kap_sym_str(t->name)) &&
-           kap_str_to_i64(run, &run_ns) && run_ns > t->recalled_ns;
+    return (t->is_closed || t->ninlines == 0) && kap_topic_is_anonymous(kap_sym_str(t->name)) &&
+           kap_str_to_i64(run, &run_ns) && run_ns > t->inlines_run_ns;
 }
 
 /* The topic is "REPLAY:TASK:NODE", and the run of the event is REPLAY. */
-static bool is_for_script_of_replay(const struct kap_event *ev)
+static bool is_for_replay_inlines(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };
     kap_buf_addf(&prefix, "%.*s:%.*s:", KAP_STR_ARG(ev->run), KAP_STR_ARG(ev->task));
     return kap_str_has_prefix(ev->topic, kap_buf_str(&prefix));
 }
 
-bool kap_topic_lacks_script_for(const struct kap_topic *t, const struct kap_event *ev)
+bool kap_topic_lacks_inlines_for(const struct kap_topic *t, const struct kap_event *ev)
 {
-    return ev->replayed ? t->ninlines == 0 && t->recalled_ns == 0 && is_for_script_of_replay(ev)
-                        : kap_topic_lacks_script(t, ev->run);
+    return ev->is_replayed ? t->ninlines == 0 && t->inlines_run_ns == 0 && is_for_replay_inlines(ev)
+                           : kap_topic_lacks_inlines(t, ev->run);
 }
 
-bool kap_topics_lacks_script(struct kap_topics *ts, const struct kap_event *ev)
+bool kap_topics_lacks_inlines(struct kap_topics *ts, const struct kap_event *ev)
 {
-    if (!kap_topic_is_anonymous(ev->topic) && !ev->replayed)
+    if (!kap_topic_is_anonymous(ev->topic) && !ev->is_replayed)
         return false;
     kap_lock(&ts->lock);
-    const bool lacks = kap_topic_lacks_script_for(kap_topics_make(ts, ev->topic), ev);
+    const bool lacks = kap_topic_lacks_inlines_for(kap_topics_find_or_add(ts, ev->topic), ev);
     kap_unlock(&ts->lock);
     return lacks;
 }

@@ -7,31 +7,31 @@
 
 #include <ctype.h>
 
-#define BASE "/kapacitor/v1/alerts/topics"
+#define TOPICS_PATH "/kapacitor/v1/alerts/topics"
 
 struct item {
     struct kap_str name;
     const void *value;
 };
 
-static int item_cmp(const void *a, const void *b)
+static int compare_items(const void *a, const void *b)
 {
     return kap_str_cmp(((const struct item *)a)->name, ((const struct item *)b)->name);
 }
 
 /* In byte order; owned. */
-static struct item *items(const struct kap_map *m, size_t *n)
+static struct item *get_sorted_items(const struct kap_map *m, size_t *n)
 {
     struct item *v = KAP_ARRAY(struct item, kap_map_len(m) + 1);
     size_t i = 0;
     void *value;
     for (*n = 0; kap_map_next(m, &i, &v[*n].name, &value); (*n)++)
         v[*n].value = value;
-    qsort(v, *n, sizeof *v, item_cmp);
+    qsort(v, *n, sizeof *v, compare_items);
     return v;
 }
 
-static void link_json(struct kap_json *j, const char *key, const char *rel, const char *href)
+static void write_link(struct kap_json *j, const char *key, const char *rel, const char *href)
 {
     kap_json_key(j, key);
     kap_json_object(j);
@@ -42,11 +42,11 @@ static void link_json(struct kap_json *j, const char *key, const char *rel, cons
 
 /* "TOPIC", "TOPIC/events", "TOPIC/events/ID" below the common path of all topics. Slashes in the ID of an event are not
  * escaped, as in the reference. */
-static void topic_link(struct kap_json *j, const char *key, const char *rel, struct kap_str topic, const char *list,
-                       struct kap_str id)
+static void write_topic_link(struct kap_json *j, const char *key, const char *rel, struct kap_str topic,
+                             const char *list, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
-    kap_buf_adds(&href, BASE "/");
+    kap_buf_adds(&href, TOPICS_PATH "/");
     kap_link_escape(&href, topic);
     kap_buf_adds(&href, list);
     while (id.n) {
@@ -56,7 +56,7 @@ static void topic_link(struct kap_json *j, const char *key, const char *rel, str
         kap_link_escape(&href, kap_strn(id.p, n));
         id = kap_strn(id.p + n + (slash != NULL), id.n - n - (slash != NULL));
     }
-    link_json(j, key, rel, href.p);
+    write_link(j, key, rel, href.p);
 }
 
 static enum kap_status read_level(struct kap_str s, enum kap_level *ret, struct kap_error *err)
@@ -77,21 +77,21 @@ static enum kap_status check_pattern(struct kap_str pattern, struct kap_error *e
     return KAP_OK;
 }
 
-static bool fits(struct kap_str pattern, struct kap_str name)
+static bool matches_pattern(struct kap_str pattern, struct kap_str name)
 {
     return pattern.n == 0 || kap_glob(pattern, name) == 1;
 }
 
-static void topic_json(const struct kap_topic *t, struct kap_json *j)
+static void write_topic(const struct kap_topic *t, struct kap_json *j)
 {
     const struct kap_str name = kap_sym_str(t->name), none = KAP_STR("");
     kap_json_object(j);
-    topic_link(j, "link", "self", name, "", none);
+    write_topic_link(j, "link", "self", name, "", none);
     kap_json_member_str(j, "id", name);
     kap_json_member_cstr(j, "level", kap_level_name(kap_topic_level(t)));
     kap_json_member_u64(j, "collected", t->collected);
-    topic_link(j, "events-link", "events", name, "/events", none);
-    topic_link(j, "handlers-link", "handlers", name, "/handlers", none);
+    write_topic_link(j, "events-link", "events", name, "/events", none);
+    write_topic_link(j, "handlers-link", "handlers", name, "/handlers", none);
     kap_json_object_end(j);
 }
 
@@ -102,16 +102,16 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     KAP_TRY(check_pattern(pattern, err));
     KAP_TRY(read_level(min_level, &min, err));
     kap_json_object(j);
-    link_json(j, "link", "self", self);
+    write_link(j, "link", "self", self);
     kap_json_key(j, "topics");
     kap_json_array(j);
     kap_lock(&ts->lock);
     size_t n;
-    KAP_AUTO_FREE struct item *topics = items(ts->topics, &n);
+    KAP_AUTO_FREE struct item *topics = get_sorted_items(ts->topics, &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_topic *t = topics[i].value;
-        if (t->shown && fits(pattern, topics[i].name) && kap_topic_level(t) >= min)
-            topic_json(t, j);
+        if (t->is_listed && matches_pattern(pattern, topics[i].name) && kap_topic_level(t) >= min)
+            write_topic(t, j);
     }
     kap_unlock(&ts->lock);
     kap_json_array_end(j);
@@ -119,17 +119,17 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     return KAP_OK;
 }
 
-static const struct kap_topic *shown_topic(struct kap_topics *ts, struct kap_str name)
+static const struct kap_topic *find_listed_topic(struct kap_topics *ts, struct kap_str name)
 {
     const struct kap_topic *t = kap_topics_find(ts, name);
-    return t && t->shown ? t : NULL;
+    return t && t->is_listed ? t : NULL;
 }
 
-bool kap_topics_knows(struct kap_topics *ts, struct kap_str topic)
+bool kap_topics_has_topic(struct kap_topics *ts, struct kap_str topic)
 {
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
-    const bool knows = t && (t->shown || t->ndefined > 0);
+    const bool knows = t && (t->is_listed || t->ndefined > 0);
     kap_unlock(&ts->lock);
     return knows;
 }
@@ -138,22 +138,22 @@ enum kap_status kap_topics_topic_json(struct kap_topics *ts, struct kap_str topi
                                       struct kap_error *err)
 {
     kap_lock(&ts->lock);
-    const struct kap_topic *t = shown_topic(ts, topic);
+    const struct kap_topic *t = find_listed_topic(ts, topic);
     if (t)
-        topic_json(t, j);
+        write_topic(t, j);
     kap_unlock(&ts->lock);
     return t ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "unknown topic: \"%.*s\"", KAP_STR_ARG(topic));
 }
 
-static void event_json(struct kap_str topic, struct kap_str id, const struct kap_state *st, bool with_details,
-                       struct kap_json *j)
+static void write_event(struct kap_str topic, struct kap_str id, const struct kap_state *st, bool with_details,
+                        struct kap_json *j)
 {
     KAP_AUTO_BUF struct kap_buf duration = { 0 };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const struct kap_event_state texts = kap_state_view(st, arena);
+    const struct kap_event_state texts = kap_state_summarize(st, arena);
     kap_duration_format_go(&duration, texts.duration_ns);
     kap_json_object(j);
-    topic_link(j, "link", "self", topic, "/events", id);
+    write_topic_link(j, "link", "self", topic, "/events", id);
     kap_json_member_str(j, "id", id);
     kap_json_key(j, "state");
     kap_json_object(j);
@@ -173,7 +173,7 @@ struct ids {
     size_t n;
 };
 
-static int id_cmp(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
@@ -182,19 +182,19 @@ static int id_cmp(const void *a, const void *b)
 static bool list_ids(struct kap_topics *ts, struct kap_str topic, enum kap_level min, struct ids *ret)
 {
     kap_lock(&ts->lock);
-    const struct kap_topic *t = shown_topic(ts, topic);
+    const struct kap_topic *t = find_listed_topic(ts, topic);
     const struct kap_state *st;
     ret->v = KAP_ARRAY(struct kap_str, t ? t->states.n + 1 : 1);
     for (size_t i = 0; t && (st = kap_table_next(&t->states, &i));)
         if (st->level >= min)
             ret->v[ret->n++] = kap_arena_str(ret->arena, kap_state_id(st));
     kap_unlock(&ts->lock);
-    qsort(ret->v, ret->n, sizeof *ret->v, id_cmp);
+    qsort(ret->v, ret->n, sizeof *ret->v, compare_ids);
     return t;
 }
 
 enum {
-    COPIED = 256
+    BATCH_STATES = 256
 }; /* states that are copied at a time. The slow part is done without the lock, as events wait for that */
 
 static struct kap_state *copy_state(struct kap_topics *ts, const struct kap_topic *t, struct kap_str id)
@@ -206,17 +206,17 @@ static struct kap_state *copy_state(struct kap_topics *ts, const struct kap_topi
 static void write_events(struct kap_topics *ts, struct kap_str topic, const struct ids *ids, bool with_details,
                          struct kap_json *j)
 {
-    struct kap_state *copies[COPIED];
-    for (size_t from = 0; from < ids->n; from += COPIED) {
-        const size_t n = KAP_MIN(ids->n - from, (size_t)COPIED);
+    struct kap_state *copies[BATCH_STATES];
+    for (size_t from = 0; from < ids->n; from += BATCH_STATES) {
+        const size_t n = KAP_MIN(ids->n - from, (size_t)BATCH_STATES);
         kap_lock(&ts->lock);
-        const struct kap_topic *t = shown_topic(ts, topic);
+        const struct kap_topic *t = find_listed_topic(ts, topic);
         for (size_t i = 0; i < n; i++)
             copies[i] = copy_state(ts, t, ids->v[from + i]);
         kap_unlock(&ts->lock);
         for (size_t i = 0; i < n; i++) {
             if (copies[i]) /* otherwise it was deleted meanwhile */
-                event_json(topic, ids->v[from + i], copies[i], with_details, j);
+                write_event(topic, ids->v[from + i], copies[i], with_details, j);
             kap_state_free(copies[i]);
         }
     }
@@ -234,7 +234,7 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
         return kap_fail(err, KAP_EINTERNAL, "failed to get topic events: unknown topic \"%.*s\"", KAP_STR_ARG(topic));
     }
     kap_json_object(j);
-    topic_link(j, "link", "self", topic, "/events", KAP_STR(""));
+    write_topic_link(j, "link", "self", topic, "/events", KAP_STR(""));
     kap_json_member_str(j, "topic", topic);
     kap_json_key(j, "events");
     kap_json_array(j);
@@ -245,20 +245,20 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
     return KAP_OK;
 }
 
-static int state_cmp(const void *a, const void *b)
+static int compare_states(const void *a, const void *b)
 {
     return kap_str_cmp(kap_state_id(*(const struct kap_state *const *)a),
                        kap_state_id(*(const struct kap_state *const *)b));
 }
 
 /* Owned. */
-static const struct kap_state **in_order_of_ids(const struct kap_table *states)
+static const struct kap_state **get_sorted_states(const struct kap_table *states)
 {
     const struct kap_state **v = KAP_ARRAY(const struct kap_state *, states->n + 1), *st;
     size_t n = 0;
     for (size_t i = 0; (st = kap_table_next(states, &i));)
         v[n++] = st;
-    qsort((void *)v, n, sizeof *v, state_cmp);
+    qsort((void *)v, n, sizeof *v, compare_states);
     return v;
 }
 
@@ -267,15 +267,15 @@ void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)
 {
     kap_lock(&ts->lock);
     size_t ntopics;
-    KAP_AUTO_FREE struct item *topics = items(ts->topics, &ntopics);
+    KAP_AUTO_FREE struct item *topics = get_sorted_items(ts->topics, &ntopics);
     for (size_t i = 0; i < ntopics; i++) {
         const struct kap_topic *t = topics[i].value;
-        if (!t->shown || kap_topic_level(t) < min)
+        if (!t->is_listed || kap_topic_level(t) < min)
             continue;
-        KAP_AUTO_FREE const struct kap_state **states = in_order_of_ids(&t->states);
+        KAP_AUTO_FREE const struct kap_state **states = get_sorted_states(&t->states);
         for (size_t k = 0; k < t->states.n; k++)
             if (states[k]->level >= min)
-                fn(ctx, kap_state_event(ts, t, states[k]));
+                fn(ctx, kap_state_get_event(ts, t, states[k]));
     }
     kap_unlock(&ts->lock);
 }
@@ -284,11 +284,11 @@ enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topi
                                       struct kap_json *j, struct kap_error *err)
 {
     kap_lock(&ts->lock);
-    const struct kap_topic *t = shown_topic(ts, topic);
+    const struct kap_topic *t = find_listed_topic(ts, topic);
     struct kap_state *st = copy_state(ts, t, event_id);
     kap_unlock(&ts->lock);
     if (st)
-        event_json(topic, event_id, st, true, j);
+        write_event(topic, event_id, st, true, j);
     kap_state_free(st);
     return st ? KAP_OK
               : kap_fail(err, KAP_ENOTFOUND, "unknown event \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(event_id),
@@ -300,14 +300,14 @@ enum kap_status kap_topics_handlers_json(struct kap_topics *ts, const char *self
 {
     KAP_TRY(check_pattern(pattern, err));
     kap_json_object(j);
-    link_json(j, "link", "self", self);
+    write_link(j, "link", "self", self);
     kap_json_member_str(j, "topic", topic);
     kap_json_key(j, "handlers");
     kap_json_array(j);
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     for (size_t i = 0; t && i < t->ndefined; i++)
-        if (fits(pattern, kap_str(t->defined[i].spec.id)))
+        if (matches_pattern(pattern, kap_str(t->defined[i].spec.id)))
             kap_handler_spec_json(&t->defined[i].spec, j);
     kap_unlock(&ts->lock);
     kap_json_array_end(j);
@@ -342,13 +342,13 @@ void kap_topics_each_handler(struct kap_topics *ts,
         const struct kap_topic *t = value;
         for (size_t k = 0; k < t->ndefined; k++)
             fn(ctx, kap_sym_str(t->name), t->defined[k].handler->id, t->defined[k].handler->type->kind);
-        for (size_t k = 0; k < t->ninlines && !t->closed; k++)
+        for (size_t k = 0; k < t->ninlines && !t->is_closed; k++)
             fn(ctx, kap_sym_str(t->name), t->inlines[k]->id, t->inlines[k]->type->kind);
     }
     kap_unlock(&ts->lock);
 }
 
-static int stats_cmp(const void *a, const void *b)
+static int compare_stats(const void *a, const void *b)
 {
     return kap_str_cmp(((const struct kap_topic_stats *)a)->topic, ((const struct kap_topic_stats *)b)->topic);
 }
@@ -363,7 +363,7 @@ void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const st
     struct kap_topic_stats *v = KAP_ARENA_ARRAY(arena, struct kap_topic_stats, kap_map_len(ts->topics) + 1);
     while (kap_map_next(ts->topics, &i, NULL, &value)) {
         const struct kap_topic *t = value;
-        if (t->shown)
+        if (t->is_listed)
             v[n++] = (struct kap_topic_stats){
                 .topic = kap_sym_str(t->name),
                 .collected = t->collected,
@@ -373,7 +373,7 @@ void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const st
             };
     }
     kap_unlock(&ts->lock);
-    qsort(v, n, sizeof *v, stats_cmp);
+    qsort(v, n, sizeof *v, compare_stats);
     for (size_t k = 0; k < n; k++)
         fn(ctx, &v[k]);
 }

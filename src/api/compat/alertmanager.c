@@ -17,7 +17,7 @@ void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why
     kap_reply_body(rq, status, NULL);
 }
 
-void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, const char *why)
+void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int code, const char *why)
 {
     struct kap_json j;
     kap_reply_json(rq, &j);
@@ -28,7 +28,7 @@ void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, 
     kap_reply_body(rq, status, NULL);
 }
 
-void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns)
+void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_time_format(&text, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
@@ -81,7 +81,7 @@ static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *f
 }
 
 /* As Alertmanager reads it: what says neither yes nor no is no. */
-static bool is_asked_for(struct kap_request *rq, const char *parameter)
+static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
 {
     static const char *const yes[] = { "", "true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled" };
     for (size_t i = 0; i < KAP_COUNT(yes); i++)
@@ -95,9 +95,9 @@ static bool read_query(const struct kap_api *api, struct kap_request *rq, struct
 {
     struct kap_error err;
     *q = (struct query){ .api = api, .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
-    q->active = is_asked_for(rq, "active");
-    q->silenced = is_asked_for(rq, "silenced");
-    q->inhibited = is_asked_for(rq, "inhibited");
+    q->active = read_bool_parameter(rq, "active");
+    q->silenced = read_bool_parameter(rq, "silenced");
+    q->inhibited = read_bool_parameter(rq, "inhibited");
     if (!kap_filter_read(rq, &q->filter))
         return false;
     if (add_receiver(rq, &q->filter, &err) == KAP_OK)
@@ -107,10 +107,10 @@ static bool read_query(const struct kap_api *api, struct kap_request *rq, struct
     return false;
 }
 
-static bool is_wanted(const struct query *q, const struct kap_event *ev)
+static bool matches_filter(const struct query *q, const struct kap_event *ev)
 {
     for (size_t i = 0; i < q->filter.n; i++)
-        if (!kap_matcher_holds(&q->filter.v[i], ev))
+        if (!kap_matcher_matches(&q->filter.v[i], ev))
             return false;
     return true;
 }
@@ -130,12 +130,13 @@ static void add_silencer(void *ctx, const struct kap_silence *s)
         kap_json_str(found->j, s->id);
 }
 
-static size_t silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+static size_t list_silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     struct silencers found = { .j = j };
-    struct kap_alert_timestamps marks;
-    (void)kap_topics_alert_timestamps(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &marks);
-    kap_silences_holding(kap_stored_silences_registry(q->api->silences), ev, &marks, q->now_ns, add_silencer, &found);
+    struct kap_alert_timestamps timestamps;
+    (void)kap_topics_get_timestamps(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &timestamps);
+    kap_silences_each_matching(kap_stored_silences_registry(q->api->silences), ev, &timestamps, q->now_ns, add_silencer,
+                               &found);
     return found.n;
 }
 
@@ -156,19 +157,19 @@ static void write_receivers(struct kap_json *j, struct kap_str topic)
 }
 
 /* Of a task's alert: annotations, endsAt, fingerprint, generatorURL, labels. */
-static void write_own(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+static void write_task_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     char key[KAP_EVENT_KEY_LEN + 1];
-    struct kap_event same = kap_event_borrow(ev); /* the parts that stay while the alert is active */
-    same.time_ns = 0;
-    same.nth = 0;
-    same.level = KAP_LEVEL_OK;
-    kap_event_key(&same, key);
+    struct kap_event stable = kap_event_borrow(ev); /* the parts that stay while the alert is active */
+    stable.time_ns = 0;
+    stable.nth = 0;
+    stable.level = KAP_LEVEL_OK;
+    kap_event_format_key(&stable, key);
     kap_json_key(j, "annotations");
     kap_json_object(j);
     kap_json_member_str(j, "summary", ev->message); /* what amtool and Grafana show in their lists */
     kap_json_object_end(j);
-    kap_alertmanager_time(j, "endsAt", q->now_ns + ALERT_ENDS_NS);
+    kap_alertmanager_write_time(j, "endsAt", q->now_ns + ALERT_ENDS_AHEAD_NS);
     kap_json_member_str(j, "fingerprint", kap_strn(key, 16));
     kap_json_member_str(j, "generatorURL", KAP_STR(""));
     kap_json_key(j, "labels");
@@ -190,7 +191,7 @@ static void write_inhibitor(const struct query *q, const struct kap_event *ev, s
     if (kap_event_has_labels(source))
         kap_posted_alert_json(source, q->now_ns, &listed);
     else
-        write_own(q, source, &listed);
+        write_task_alert(q, source, &listed);
     kap_json_object_end(&listed);
     json_t *alert = kap_json_tree_done(&listed);
     kap_json_str(j, kap_json_get_str(alert, "fingerprint"));
@@ -211,7 +212,7 @@ static void write_status(const struct query *q, const struct kap_event *ev, stru
     kap_json_array_end(j);
     kap_json_key(j, "silencedBy");
     kap_json_array(j);
-    const bool is_suppressed = silencers(q, ev, j) || kap_topics_is_inhibited(q->api->topics, ev);
+    const bool is_suppressed = list_silencers(q, ev, j) || kap_topics_is_inhibited(q->api->topics, ev);
     kap_json_array_end(j);
     kap_json_member_str(j, "state", is_suppressed ? KAP_STR("suppressed") : KAP_STR("active"));
     kap_json_object_end(j);
@@ -223,10 +224,10 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
     if (kap_event_has_labels(ev)) {
         kap_posted_alert_json(ev, q->now_ns, j);
     } else {
-        kap_alertmanager_time(j, "updatedAt", ev->time_ns);
-        write_own(q, ev, j);
+        kap_alertmanager_write_time(j, "updatedAt", ev->time_ns);
+        write_task_alert(q, ev, j);
     }
-    kap_alertmanager_time(j, "startsAt", ev->time_ns - ev->duration_ns);
+    kap_alertmanager_write_time(j, "startsAt", ev->time_ns - ev->duration_ns);
     write_receivers(j, ev->topic);
     write_status(q, ev, j);
     kap_json_object_end(j);
@@ -235,50 +236,50 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
 /* --- all of them --- */
 
 struct events { /* copies: the registry is not held up while they are written */
-    struct kap_buf packed;
+    struct kap_buf encoded;
     size_t n;
 };
 
-static void keep(void *ctx, struct kap_str packed)
+static void copy_event(void *ctx, struct kap_str encoded)
 {
     struct events *e = ctx;
-    const uint64_t n = packed.n;
-    kap_buf_addn(&e->packed, &n, sizeof n);
-    kap_buf_add(&e->packed, packed);
+    const uint64_t n = encoded.n;
+    kap_buf_addn(&e->encoded, &n, sizeof n);
+    kap_buf_add(&e->encoded, encoded);
     e->n++;
 }
 
 void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx)
 {
     struct events e = { 0 };
-    kap_topics_each_event(api->topics, KAP_LEVEL_INFO, keep, &e);
+    kap_topics_each_event(api->topics, KAP_LEVEL_INFO, copy_event, &e);
     uint64_t n;
-    for (size_t at = 0; at < e.packed.n; at += n) {
+    for (size_t at = 0; at < e.encoded.n; at += n) {
         struct kap_event *ev;
-        memcpy(&n, e.packed.p + at, sizeof n);
+        memcpy(&n, e.encoded.p + at, sizeof n);
         at += sizeof n;
-        if (kap_event_decode(kap_strn(e.packed.p + at, n), &ev, NULL) != KAP_OK)
+        if (kap_event_decode(kap_strn(e.encoded.p + at, n), &ev, NULL) != KAP_OK)
             continue;
         fn(ctx, ev);
         kap_event_unref(ev);
     }
-    kap_buf_done(&e.packed);
+    kap_buf_done(&e.encoded);
 }
 
 struct listing {
     const struct query *q;
     struct kap_json *j;
     struct kap_str group; /* the alertname that is open; groups only */
-    bool grouped, any;
+    bool is_grouped, has_open_group;
 };
 
 static void open_group(struct listing *l, const struct kap_event *ev)
 {
-    if (l->any) {
+    if (l->has_open_group) {
         kap_json_array_end(l->j);
         kap_json_object_end(l->j);
     }
-    l->any = true;
+    l->has_open_group = true;
     l->group = kap_arena_str(l->q->arena, ev->topic);
     kap_json_object(l->j);
     kap_json_key(l->j, "labels");
@@ -295,16 +296,16 @@ static void open_group(struct listing *l, const struct kap_event *ev)
 
 static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
 {
-    const bool is_silenced = silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);
+    const bool is_silenced = list_silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);
     return is_silenced || is_inhibited ? (q->silenced || !is_silenced) && (q->inhibited || !is_inhibited) : q->active;
 }
 
 static void list_alert(void *ctx, const struct kap_event *ev)
 {
     struct listing *l = ctx;
-    if (!is_wanted(l->q, ev) || !has_wanted_state(l->q, ev))
+    if (!matches_filter(l->q, ev) || !has_wanted_state(l->q, ev))
         return;
-    if (l->grouped && (!l->any || !kap_str_eq(l->group, ev->topic)))
+    if (l->is_grouped && (!l->has_open_group || !kap_str_eq(l->group, ev->topic)))
         open_group(l, ev);
     write_alert(l->q, ev, l->j);
 }
@@ -315,11 +316,11 @@ static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool 
     struct kap_json j;
     if (!read_query(api, rq, &q))
         return;
-    struct listing l = { .q = &q, .j = &j, .grouped = grouped };
+    struct listing l = { .q = &q, .j = &j, .is_grouped = grouped };
     kap_reply_json(rq, &j);
     kap_json_array(&j);
     kap_each_alert(api, list_alert, &l);
-    if (grouped && l.any) {
+    if (grouped && l.has_open_group) {
         kap_json_array_end(&j);
         kap_json_object_end(&j);
     }

@@ -12,12 +12,12 @@
 void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why);
 /* One of its framework, which checks requests against Alertmanager's OpenAPI document: {"code": .., "message": ".."}.
  * A text that cannot be parsed is status and code 400; a missing member 422 and 602. */
-void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, const char *why);
+void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int code, const char *why);
 
-void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns); /* in milliseconds */
+void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns); /* in milliseconds */
 
 /* Alerts have no end time before they end; until then it is always this far ahead. */
-#define ALERT_ENDS_NS INT64_C(300000000000)
+#define ALERT_ENDS_AHEAD_NS INT64_C(300000000000)
 
 /* Takes a list of alerts here and at the other members, as POST /api/v2/alerts does. Waits for them. */
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts);

@@ -17,13 +17,13 @@
 
 /* --- what it says --- */
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* Names of members that are not empty, in order. */
-static size_t names_of(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
+static size_t get_sorted_names(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
 {
     const char *name;
     json_t *v;
@@ -34,7 +34,7 @@ static size_t names_of(json_t *object, bool with_empty, struct kap_arena *arena,
         if (kap_json_text(v).n || with_empty)
             (*ret)[n++] = name;
     }
-    qsort(*ret, n, sizeof **ret, by_name);
+    qsort(*ret, n, sizeof **ret, compare_names);
     return n;
 }
 
@@ -43,7 +43,7 @@ static void set_labels(struct kap_event *ev, json_t *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
     const char **names;
-    const size_t n = names_of(labels, false, ev->arena, &names);
+    const size_t n = get_sorted_names(labels, false, ev->arena, &names);
     struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
     size_t ntags = 0;
     for (size_t i = 0; i < n; i++) {
@@ -65,13 +65,13 @@ static void set_labels(struct kap_event *ev, json_t *labels)
 /* What templates find in .Fields: its annotations, and where it came from. */
 static void set_fields(struct kap_event *ev, json_t *alert)
 {
-    static const char *const own[] = { "generatorURL", "endsAt" };
+    static const char *const extra_members[] = { "generatorURL", "endsAt" };
     json_t *annotations = json_object_get(alert, "annotations");
     const char **names;
-    const size_t n = names_of(annotations, true, ev->arena, &names);
-    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(own));
-    for (size_t i = 0; i < n + KAP_COUNT(own); i++) {
-        const char *name = i < n ? names[i] : own[i - n];
+    const size_t n = get_sorted_names(annotations, true, ev->arena, &names);
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(extra_members));
+    for (size_t i = 0; i < n + KAP_COUNT(extra_members); i++) {
+        const char *name = i < n ? names[i] : extra_members[i - n];
         const struct kap_str value = kap_json_get_str(i < n ? annotations : alert, name);
         if (i < n || (value.n && !json_object_get(annotations, name)))
             ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
@@ -124,36 +124,38 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout
 }
 
 /* Many rules have a label "topic" that means something else, such as a topic of Kafka. */
-static struct kap_str topic_of(const struct kap_api *api, struct kap_str label)
+static struct kap_str choose_topic(const struct kap_api *api, struct kap_str label)
 {
     const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) || kap_topics_has_handlers(api->topics, label) ||
                           !kap_topics_has_handlers(api->topics, KAP_STR(KAP_POSTED_TOPIC));
     return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
 }
 
-static bool is_open_in(const struct kap_api *api, struct kap_str topic, struct kap_event *ev, json_t *labels)
+static bool set_topic_and_check_open(const struct kap_api *api, struct kap_str topic, struct kap_event *ev,
+                                     json_t *labels)
 {
     struct kap_event_state state;
     ev->topic = kap_arena_str(ev->arena, topic);
     set_labels(ev, labels);
-    return kap_topics_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
+    return kap_topics_get_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
 }
 
 bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels)
 {
     struct kap_event *ev = kap_event_new();
     ev->task = kap_json_get_str(labels, "alertname");
-    const bool is_open = is_open_in(api, kap_json_get_str(labels, "topic"), ev, labels);
+    const bool is_open = set_topic_and_check_open(api, kap_json_get_str(labels, "topic"), ev, labels);
     kap_event_unref(ev);
     return is_open;
 }
 
 /* Sets the topic, the ID and the tags. An open alert stays in its topic when handlers are defined or removed. */
-static void set_place(const struct kap_api *api, struct kap_event *ev, json_t *labels)
+static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t *labels)
 {
-    const struct kap_str label = kap_json_get_str(labels, "topic"), topic = topic_of(api, label);
-    if (label.n == 0 || !is_open_in(api, kap_str_eq(topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label, ev, labels))
-        (void)is_open_in(api, topic, ev, labels);
+    const struct kap_str label = kap_json_get_str(labels, "topic"), topic = choose_topic(api, label);
+    if (label.n == 0 ||
+        !set_topic_and_check_open(api, kap_str_eq(topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label, ev, labels))
+        (void)set_topic_and_check_open(api, topic, ev, labels);
 }
 
 static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
@@ -179,8 +181,8 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
-    ev->recoverable = ev->tells_changes = true;
-    set_place(api, ev, labels);
+    ev->recoverable = ev->reports_all_changes = true;
+    assign_topic(api, ev, labels);
     ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : kap_labels_get_level(ev->tags);
     set_fields(ev, alert);
     kap_labels_set_texts(ev);
@@ -189,7 +191,7 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
 
 /* --- the request --- */
 
-static enum kap_status take_one(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
+static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
 {
     struct posted alert = { .event = kap_event_new() };
     const enum kap_status st = read_alert(api, json, now_ns, &alert, err);
@@ -203,41 +205,41 @@ static enum kap_status take_one(const struct kap_api *api, json_t *json, int64_t
 }
 
 /* What Alertmanager's document demands of the form is asked of all alerts, before one is taken. */
-static bool has_form(struct kap_request *rq, const json_t *alerts)
+static bool check_required_members(struct kap_request *rq, const json_t *alerts)
 {
     for (size_t i = 0; i < json_array_size(alerts); i++) {
         if (json_object_get(json_array_get(alerts, i), "labels"))
             continue;
         const char *why = kap_arena_printf(kap_request_arena(rq), "%zu.labels in body is required", i);
-        kap_alertmanager_refuse_form(rq, 422, 602, why);
+        kap_alertmanager_refuse_invalid(rq, 422, 602, why);
         return false;
     }
     return true;
 }
 
-static void take_all(const struct kap_api *api, json_t *alerts, struct kap_buf *problems)
+static void submit_alerts(const struct kap_api *api, json_t *alerts, struct kap_buf *errors)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     struct kap_error err;
     for (size_t i = 0; i < json_array_size(alerts); i++)
-        if (take_one(api, json_array_get(alerts, i), now_ns, &err) != KAP_OK)
-            kap_buf_addf(problems, "%s%s", problems->n ? "; " : "", err.msg);
+        if (submit_alert(api, json_array_get(alerts, i), now_ns, &err) != KAP_OK)
+            kap_buf_addf(errors, "%s%s", errors->n ? "; " : "", err.msg);
 }
 
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
 {
-    KAP_AUTO_BUF struct kap_buf problems = { 0 };
-    take_all(api, alerts, &problems);
+    KAP_AUTO_BUF struct kap_buf errors = { 0 };
+    submit_alerts(api, alerts, &errors);
 }
 
-static void take(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
+static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
-    KAP_AUTO_BUF struct kap_buf problems = { 0 };
-    take_all(api, alerts, &problems);
+    KAP_AUTO_BUF struct kap_buf errors = { 0 };
+    submit_alerts(api, alerts, &errors);
     if (!kap_alerts_await_commands(api->alerts))
-        kap_alertmanager_refuse_form(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
-    else if (problems.n)
-        kap_alertmanager_refuse(rq, 400, problems.p); /* the others were taken */
+        kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
+    else if (errors.n)
+        kap_alertmanager_refuse(rq, 400, errors.p); /* the others were taken */
     else
         kap_reply(rq, 200);
 }
@@ -249,18 +251,18 @@ static void post_alerts(void *ctx, struct kap_request *rq)
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
     if (kap_api_is_waiting(api, true, &problem)) {
-        kap_alertmanager_refuse_form(rq, 503, 503, problem.p);
+        kap_alertmanager_refuse_invalid(rq, 503, 503, problem.p);
     } else if (json_is_array(alerts)) {
-        if (has_form(rq, alerts))
-            take(ctx, rq, alerts);
+        if (check_required_members(rq, alerts))
+            submit_and_respond(ctx, rq, alerts);
     } else if (alerts) {
-        kap_alertmanager_refuse_form(rq, 400, 400, "a list of alerts is wanted");
+        kap_alertmanager_refuse_invalid(rq, 400, 400, "a list of alerts is wanted");
     } else if (body.n == 0) {
-        kap_alertmanager_refuse_form(rq, 422, 602, "alerts in body is required");
+        kap_alertmanager_refuse_invalid(rq, 422, 602, "alerts in body is required");
     } else {
         kap_buf_adds(&problem, "invalid json: ");
-        kap_json_problem(body, &problem);
-        kap_alertmanager_refuse_form(rq, 400, 400, problem.p);
+        kap_json_describe_error(body, &problem);
+        kap_alertmanager_refuse_invalid(rq, 400, 400, problem.p);
     }
     json_decref(alerts);
 }

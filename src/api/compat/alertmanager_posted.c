@@ -11,20 +11,20 @@
 
 /* --- what was sent --- */
 
-static void put_label(void *labels, struct kap_str name, struct kap_str value)
+static void set_string_member(void *object, struct kap_str name, struct kap_str value)
 {
-    json_object_setn_new(labels, name.p, name.n, json_stringn(value.p, value.n));
+    json_object_setn_new(object, name.p, name.n, json_stringn(value.p, value.n));
 }
 
-static json_t *from_event(const struct kap_event *ev)
+static json_t *recover_posted_members(const struct kap_event *ev)
 {
-    static const char *const own[] = { "generatorURL", "endsAt" };
+    static const char *const top_level[] = { "generatorURL", "endsAt" };
     json_t *alert = json_object(), *annotations = json_object();
     for (size_t i = 0; i < ev->nfields; i++) {
         const struct kap_str name = kap_sym_str(ev->fields[i].key);
-        const bool is_own = kap_str_is(name, own[0]) || kap_str_is(name, own[1]);
+        const bool is_top_level = kap_str_is(name, top_level[0]) || kap_str_is(name, top_level[1]);
         if (ev->fields[i].v.type == KAP_STRING)
-            put_label(is_own ? alert : annotations, name, ev->fields[i].v.s);
+            set_string_member(is_top_level ? alert : annotations, name, ev->fields[i].v.s);
     }
     json_object_set_new(alert, "annotations", annotations);
     return alert;
@@ -46,17 +46,17 @@ static void write_labels(const struct kap_event *ev, struct kap_json *j)
     kap_tags_unref(labels);
 }
 
-static void write_time(const json_t *alert, const char *key, int64_t otherwise_ns, struct kap_json *j)
+static void write_time(const json_t *alert, const char *key, int64_t default_ns, struct kap_json *j)
 {
     int64_t time_ns;
     if (kap_time_parse_rfc3339(kap_json_get_str(alert, key), &time_ns, NULL) != KAP_OK)
-        time_ns = otherwise_ns;
-    kap_alertmanager_time(j, key, time_ns);
+        time_ns = default_ns;
+    kap_alertmanager_write_time(j, key, time_ns);
 }
 
 void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct kap_json *j)
 {
-    json_t *alert = from_event(ev), *v;
+    json_t *alert = recover_posted_members(ev), *v;
     const char *name;
     kap_json_key(j, "annotations");
     kap_json_object(j);
@@ -65,7 +65,7 @@ void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct ka
         kap_json_member_str(j, name, kap_json_text(v));
     }
     kap_json_object_end(j);
-    write_time(alert, "endsAt", now_ns + ALERT_ENDS_NS, j);
+    write_time(alert, "endsAt", now_ns + ALERT_ENDS_AHEAD_NS, j);
     write_time(alert, "updatedAt", ev->time_ns, j);
     kap_json_member_str(j, "generatorURL", kap_json_get_str(alert, "generatorURL"));
     write_labels(ev, j);

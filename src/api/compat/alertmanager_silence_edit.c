@@ -12,12 +12,12 @@
 
 /* --- the one that is there --- */
 
-struct known {
+struct existing_silence {
     struct kap_str id;
     json_t *json; /* in our form; NULL: there is none */
     int64_t starts_ns;
     enum kap_silence_state state;
-    bool is_of_alerts;
+    bool lists_alerts;
     struct kap_buf matchers;
     int64_t now_ns;
 };
@@ -29,9 +29,9 @@ static void write_matchers(const struct kap_silence *s, struct kap_buf *out)
     kap_silence_matchers_json(s, &j);
 }
 
-static void note_known(void *ctx, const struct kap_silence *s)
+static void copy_if_named(void *ctx, const struct kap_silence *s)
 {
-    struct known *k = ctx;
+    struct existing_silence *k = ctx;
     struct kap_json_tree tree;
     struct kap_json j;
     if (!kap_str_eq(s->id, k->id))
@@ -41,29 +41,29 @@ static void note_known(void *ctx, const struct kap_silence *s)
     k->json = kap_json_tree_done(&j);
     k->starts_ns = kap_silence_start(s);
     k->state = kap_silence_state(s, k->now_ns);
-    k->is_of_alerts = s->nalerts > 0;
+    k->lists_alerts = s->nalerts > 0;
     write_matchers(s, &k->matchers);
 }
 
-static struct known find(const struct kap_api *api, struct kap_str id, int64_t now_ns)
+static struct existing_silence find_silence(const struct kap_api *api, struct kap_str id, int64_t now_ns)
 {
-    struct known k = { .id = id, .now_ns = now_ns };
+    struct existing_silence k = { .id = id, .now_ns = now_ns };
     if (id.n)
-        kap_silences_each(kap_stored_silences_registry(api->silences), note_known, &k);
+        kap_silences_each(kap_stored_silences_registry(api->silences), copy_if_named, &k);
     return k;
 }
 
-static void known_done(struct known *k)
+static void existing_silence_done(struct existing_silence *k)
 {
     json_decref(k->json);
     kap_buf_done(&k->matchers);
 }
 
 /* A silence of single alerts, which a user has taken, is deleted: its end shows who had taken them. */
-static enum kap_status expire(const struct kap_api *api, struct known *k, struct kap_error *err)
+static enum kap_status end_silence(const struct kap_api *api, struct existing_silence *k, struct kap_error *err)
 {
     struct kap_silence s;
-    if (k->is_of_alerts)
+    if (k->lists_alerts)
         return kap_stored_silences_drop(api->silences, k->id, err);
     kap_json_set_time(k->json, "expires", k->now_ns);
     if (k->starts_ns > k->now_ns)
@@ -77,7 +77,7 @@ static enum kap_status expire(const struct kap_api *api, struct known *k, struct
 enum { NO_JSON = 400, REQUIRED = 602, TOO_FEW = 612 }; /* codes of go-openapi */
 
 /* In the order in which Alertmanager misses them. */
-static const char *missing(const json_t *given, struct kap_arena *arena, int *code)
+static const char *find_missing_member(const json_t *given, struct kap_arena *arena, int *code)
 {
     static const char *const members[] = { "comment", "createdBy", "endsAt", "matchers", "startsAt" };
     static const char *const of_matchers[] = { "isRegex", "name", "value" };
@@ -98,24 +98,25 @@ static const char *missing(const json_t *given, struct kap_arena *arena, int *co
 }
 
 /* NULL: it has answered. */
-static json_t *read_form(struct kap_request *rq)
+static json_t *read_body(struct kap_request *rq)
 {
     int code = REQUIRED;
     const struct kap_str body = kap_request_body(rq);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     json_t *given = json_loadb(body.p, body.n, 0, NULL);
-    const char *lacks = body.n ? missing(given, kap_request_arena(rq), &code) : "silence in body is required";
-    if (json_is_object(given) && !lacks)
+    const char *missing = body.n ? find_missing_member(given, kap_request_arena(rq), &code)
+                                 : "silence in body is required";
+    if (json_is_object(given) && !missing)
         return given;
     if (json_is_object(given) || body.n == 0) {
-        kap_alertmanager_refuse_form(rq, 422, code, lacks);
+        kap_alertmanager_refuse_invalid(rq, 422, code, missing);
     } else {
         kap_buf_adds(&problem, "invalid json: ");
         if (given)
             kap_buf_adds(&problem, "a silence is an object");
         else
-            kap_json_problem(body, &problem);
-        kap_alertmanager_refuse_form(rq, 400, NO_JSON, problem.p);
+            kap_json_describe_error(body, &problem);
+        kap_alertmanager_refuse_invalid(rq, 400, NO_JSON, problem.p);
     }
     json_decref(given);
     return NULL;
@@ -129,7 +130,7 @@ static const struct {
     { "endsAt", "expires" },  { "matchers", "matchers" },
 };
 
-static json_t *translate(const json_t *given)
+static json_t *translate_silence(const json_t *given)
 {
     json_t *silence = json_object();
     for (size_t i = 0; i < KAP_COUNT(members); i++)
@@ -149,7 +150,7 @@ static enum kap_status check_times(const struct kap_silence *s, int64_t now_ns, 
 }
 
 /* A silence that holds keeps its ID when its matchers and its start stay, one that is to come when it does not begin in the past. */
-static bool may_change(const struct known *k, const struct kap_silence *s)
+static bool can_update_in_place(const struct existing_silence *k, const struct kap_silence *s)
 {
     KAP_AUTO_BUF struct kap_buf matchers = { 0 };
     write_matchers(s, &matchers);
@@ -159,7 +160,7 @@ static bool may_change(const struct known *k, const struct kap_silence *s)
 }
 
 /* What Alertmanager has no words for (patterns, windows) stays as it is. */
-static void change(struct known *k, const json_t *given)
+static void update_in_place(struct existing_silence *k, const json_t *given)
 {
     static const char *const changes[] = { "comment", "author", "expires" };
     for (size_t i = 0; i < KAP_COUNT(changes); i++)
@@ -171,22 +172,22 @@ static void change(struct known *k, const json_t *given)
 }
 
 /* Of `given`, in our form, and the one that it changes. */
-static enum kap_status make(const struct kap_api *api, struct known *k, json_t *given, struct kap_arena *arena,
-                            struct kap_str *id, struct kap_error *err)
+static enum kap_status store_silence(const struct kap_api *api, struct existing_silence *k, json_t *given,
+                                     struct kap_arena *arena, struct kap_str *id, struct kap_error *err)
 {
     struct kap_silence s;
     KAP_TRY(kap_silence_make(given, k->now_ns, &s, err));
     enum kap_status st = check_times(&s, k->now_ns, err);
-    const bool begins_now = s.starts_ns < k->now_ns, changes = st == KAP_OK && k->json && may_change(k, &s);
+    const bool begins_now = s.starts_ns < k->now_ns, is_update = st == KAP_OK && k->json && can_update_in_place(k, &s);
     kap_silence_done(&s);
     KAP_TRY(st);
-    if (changes)
-        change(k, given);
+    if (is_update)
+        update_in_place(k, given);
     else if (k->json && k->state != KAP_SILENCE_EXPIRED)
-        KAP_TRY(expire(api, k, err));
-    if (!changes && begins_now)
+        KAP_TRY(end_silence(api, k, err));
+    if (!is_update && begins_now)
         kap_json_set_time(given, "starts", k->now_ns);
-    KAP_TRY(kap_silence_make(changes ? k->json : given, k->now_ns, &s, err));
+    KAP_TRY(kap_silence_make(is_update ? k->json : given, k->now_ns, &s, err));
     *id = kap_arena_str(arena, s.id);
     return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
 }
@@ -196,16 +197,16 @@ static void create_silence(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_error err;
     struct kap_json j;
-    json_t *form = read_form(rq);
-    if (!form)
+    json_t *posted = read_body(rq);
+    if (!posted)
         return;
-    const json_t *replaced = json_object_get(form, "id");
+    const json_t *replaced = json_object_get(posted, "id");
     struct kap_str id = kap_strn(json_string_value(replaced), json_string_length(replaced));
-    struct known k = find(api, id, kap_clock_wall(api->clock));
-    json_t *given = translate(form);
+    struct existing_silence k = find_silence(api, id, kap_clock_wall(api->clock));
+    json_t *given = translate_silence(posted);
     if (id.n && !k.json) {
         kap_alertmanager_refuse(rq, 404, "silence not found");
-    } else if (make(api, &k, given, kap_request_arena(rq), &id, &err) != KAP_OK) {
+    } else if (store_silence(api, &k, given, kap_request_arena(rq), &id, &err) != KAP_OK) {
         kap_alertmanager_refuse(rq, kap_api_http_status(err.status), err.msg);
     } else {
         kap_reply_json(rq, &j);
@@ -215,25 +216,25 @@ static void create_silence(void *ctx, struct kap_request *rq)
         kap_reply_body(rq, 200, NULL);
     }
     json_decref(given);
-    json_decref(form);
-    known_done(&k);
+    json_decref(posted);
+    existing_silence_done(&k);
 }
 
 static void delete_silence(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    struct known k = find(api, kap_request_tail(rq), kap_clock_wall(api->clock));
+    struct existing_silence k = find_silence(api, kap_request_tail(rq), kap_clock_wall(api->clock));
     if (!k.json)
         kap_alertmanager_refuse(rq, 404, "silence not found");
-    else if (k.state == KAP_SILENCE_EXPIRED || expire(api, &k, &err) == KAP_OK)
+    else if (k.state == KAP_SILENCE_EXPIRED || end_silence(api, &k, &err) == KAP_OK)
         kap_reply(rq, 200);
     else
         kap_alertmanager_refuse(rq, kap_api_http_status(err.status), err.msg);
-    known_done(&k);
+    existing_silence_done(&k);
 }
 
-const struct kap_route kap_routes_alertmanager_silence_make[] = {
+const struct kap_route kap_routes_alertmanager_silence_edit[] = {
     { "POST", "//api/v2/silences", create_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
     { "DELETE", "//api/v2/silence/", delete_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
     { 0 },

@@ -122,11 +122,11 @@ static void write_silence(struct kap_json *j, const struct kap_silence *s, int64
     kap_json_object(j);
     kap_json_member_str(j, "state", kap_str(states[kap_silence_state(s, now_ns)]));
     kap_json_object_end(j);
-    kap_alertmanager_time(j, "updatedAt", s->created_ns);
+    kap_alertmanager_write_time(j, "updatedAt", s->created_ns);
     kap_json_member_str(j, "comment", s->comment);
     kap_json_member_str(j, "createdBy", s->author);
-    kap_alertmanager_time(j, "startsAt", kap_silence_start(s));
-    kap_alertmanager_time(j, "endsAt", s->expires_ns);
+    kap_alertmanager_write_time(j, "startsAt", kap_silence_start(s));
+    kap_alertmanager_write_time(j, "endsAt", s->expires_ns);
     kap_json_key(j, "matchers");
     kap_silence_matchers_json(s, j);
     kap_json_object_end(j);
@@ -134,7 +134,7 @@ static void write_silence(struct kap_json *j, const struct kap_silence *s, int64
 
 /* --- which of them, in which order --- */
 
-struct shown {
+struct listed_silence {
     enum kap_silence_state state;
     int64_t order_ns;
     struct kap_str json;
@@ -145,7 +145,7 @@ struct listing {
     struct kap_str id; /* only this one; empty: all */
     struct kap_filter filter;
     int64_t now_ns;
-    struct shown *v;
+    struct listed_silence *v;
     size_t n, cap;
 };
 
@@ -163,7 +163,7 @@ static bool has_matcher(const json_t *matchers, const struct kap_matcher *m)
 }
 
 /* As Alertmanager does it: a silence has each matcher of the filter, written in the same way. */
-static bool is_wanted(const struct kap_filter *filter, const struct kap_silence *s)
+static bool matches_filter(const struct kap_filter *filter, const struct kap_silence *s)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -179,28 +179,28 @@ static bool is_wanted(const struct kap_filter *filter, const struct kap_silence 
     return wanted;
 }
 
-static void collect(void *ctx, const struct kap_silence *s)
+static void collect_silence(void *ctx, const struct kap_silence *s)
 {
     struct listing *l = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_json j;
-    if ((l->id.n && !kap_str_eq(l->id, s->id)) || !is_wanted(&l->filter, s))
+    if ((l->id.n && !kap_str_eq(l->id, s->id)) || !matches_filter(&l->filter, s))
         return;
     kap_json_init(&j, &text, false);
     write_silence(&j, s, l->now_ns);
     const enum kap_silence_state state = kap_silence_state(s, l->now_ns);
     KAP_GROW(l->v, l->cap, l->n + 1);
-    l->v[l->n++] = (struct shown){ state,
-                                   state == KAP_SILENCE_ACTIVE    ? s->expires_ns
-                                   : state == KAP_SILENCE_PENDING ? kap_silence_start(s)
-                                                                  : -s->expires_ns,
-                                   kap_arena_str(l->arena, kap_buf_str(&text)) };
+    l->v[l->n++] = (struct listed_silence){ state,
+                                            state == KAP_SILENCE_ACTIVE    ? s->expires_ns
+                                            : state == KAP_SILENCE_PENDING ? kap_silence_start(s)
+                                                                           : -s->expires_ns,
+                                            kap_arena_str(l->arena, kap_buf_str(&text)) };
 }
 
 /* Active ones by their end, pending ones by their start, expired ones with the latest first. */
-static int by_state(const void *a, const void *b)
+static int compare_silences(const void *a, const void *b)
 {
-    const struct shown *x = a, *y = b;
+    const struct listed_silence *x = a, *y = b;
     if (x->state != y->state)
         return x->state < y->state ? -1 : 1;
     return x->order_ns < y->order_ns ? -1 : x->order_ns > y->order_ns;
@@ -208,9 +208,9 @@ static int by_state(const void *a, const void *b)
 
 static void collect_all(const struct kap_api *api, struct listing *l)
 {
-    kap_silences_each(kap_stored_silences_registry(api->silences), collect, l);
+    kap_silences_each(kap_stored_silences_registry(api->silences), collect_silence, l);
     if (l->n)
-        qsort(l->v, l->n, sizeof *l->v, by_state);
+        qsort(l->v, l->n, sizeof *l->v, compare_silences);
 }
 
 static void list_silences(void *ctx, struct kap_request *rq)

@@ -91,18 +91,18 @@ static void write_cluster(const struct kap_api *api, struct kap_json *j)
 
 static void show_status(void *ctx, struct kap_request *rq)
 {
-    static const char *const unknown[] = { "branch", "buildDate", "buildUser", "goVersion", "revision" };
+    static const char *const empty_members[] = { "branch", "buildDate", "buildUser", "goVersion", "revision" };
     const struct kap_api *api = ctx;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     write_cluster(api, &j);
     write_config(api, &j);
-    kap_alertmanager_time(&j, "uptime", api->started_ns);
+    kap_alertmanager_write_time(&j, "uptime", api->started_ns);
     kap_json_key(&j, "versionInfo");
     kap_json_object(&j);
-    for (size_t i = 0; i < KAP_COUNT(unknown); i++)
-        kap_json_member_str(&j, unknown[i], KAP_STR(""));
+    for (size_t i = 0; i < KAP_COUNT(empty_members); i++)
+        kap_json_member_str(&j, empty_members[i], KAP_STR(""));
     kap_json_member_str(&j, "version", KAP_STR(KAP_VERSION));
     kap_json_object_end(&j);
     kap_json_object_end(&j);

@@ -15,7 +15,7 @@
 
 #include <jansson.h>
 
-static bool is_admin(struct kap_request *rq)
+static bool require_admin(struct kap_request *rq)
 {
     if (kap_request_is_admin(rq))
         return true;
@@ -30,11 +30,11 @@ struct listing {
     struct kap_str member;
 };
 
-static const char *state_of(const struct kap_influxdb_queue *q)
+static const char *get_state_name(const struct kap_influxdb_queue *q)
 {
-    if (q->paused)
+    if (q->is_paused)
         return "paused";
-    return q->waits ? "waiting" : q->behind ? "behind" : "ok";
+    return q->needs_operator ? "waiting" : q->is_lagging ? "behind" : "ok";
 }
 
 static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
@@ -42,14 +42,14 @@ static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
     const struct listing *l = ctx;
     struct kap_json *j = l->j;
     KAP_AUTO_BUF struct kap_buf oldest = { 0 };
-    if (q->came_ns)
-        kap_time_rfc3339nano(&oldest, q->came_ns);
+    if (q->oldest_ns)
+        kap_time_rfc3339nano(&oldest, q->oldest_ns);
     kap_json_object(j);
     kap_json_member_str(j, "cluster", q->cluster);
     kap_json_member_str(j, "database", q->db);
     kap_json_member_str(j, "retention-policy", q->rp);
     kap_json_member_str(j, "member", l->member);
-    kap_json_member_str(j, "state", kap_str(state_of(q)));
+    kap_json_member_str(j, "state", kap_str(get_state_name(q)));
     kap_json_member_str(j, "error", q->error);
     kap_json_member_i64(j, "status", q->status);
     kap_json_member_i64(j, "points", q->points);
@@ -60,22 +60,22 @@ static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
     kap_json_member_i64(j, "points-written", q->written);
     kap_json_member_i64(j, "points-refused", q->refused);
     kap_json_member_i64(j, "points-dropped", q->dropped);
-    kap_json_member_i64(j, "points-set-aside", q->aside);
+    kap_json_member_i64(j, "points-set-aside", q->rejected_on_disk);
     kap_json_object_end(j);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_queues(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    if (!is_admin(rq))
+    if (!require_admin(rq))
         return;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/influxdb/queues");
     kap_json_key(&j, "queues");
     kap_json_array(&j);
-    kap_influxdb_queues(api->influxdb, list_queue, &(struct listing){ &j, api->hostname });
+    kap_influxdb_each_queue(api->influxdb, list_queue, &(struct listing){ &j, api->hostname });
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
@@ -84,18 +84,20 @@ static void list(void *ctx, struct kap_request *rq)
 
 /* --- doing --- */
 
-static struct kap_str given(struct kap_request *rq, const char *name)
+static struct kap_str get_optional_parameter(struct kap_request *rq, const char *name)
 {
     const struct kap_str v = kap_request_query(rq, name);
     return v.n ? v : (struct kap_str){ 0 };
 }
 
-static struct kap_influxdb_choice choice_of(struct kap_request *rq, struct kap_str cluster)
+static struct kap_influxdb_queue_filter read_queue_filter(struct kap_request *rq, struct kap_str cluster)
 {
-    return (struct kap_influxdb_choice){ cluster, given(rq, "database"), given(rq, "retention-policy") };
+    return (struct kap_influxdb_queue_filter){ cluster, get_optional_parameter(rq, "database"),
+                                               get_optional_parameter(rq, "retention-policy") };
 }
 
-static void answer(const struct kap_api *api, struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+static void finish_command(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
+                           const struct kap_error *err)
 {
     if (st != KAP_OK) {
         kap_reply_failure(rq, st, err);
@@ -105,40 +107,40 @@ static void answer(const struct kap_api *api, struct kap_request *rq, enum kap_s
     kap_reply(rq, 204);
 }
 
-static void act(void *ctx, struct kap_request *rq)
+static void run_action(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str body = kap_request_body(rq), cluster = kap_request_tail(rq);
     struct kap_error err;
     int64_t points;
-    if (!is_admin(rq))
+    if (!require_admin(rq))
         return;
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
     const char *action = json_string_value(json_object_get(json, "action"));
-    const struct kap_influxdb_choice choice = choice_of(rq, cluster);
+    const struct kap_influxdb_queue_filter filter = read_queue_filter(rq, cluster);
     if (action && strcmp(action, "retry") == 0)
-        answer(api, rq, kap_influxdb_retry(api->influxdb, &choice, &points, &err), &err);
+        finish_command(api, rq, kap_influxdb_retry(api->influxdb, &filter, &points, &err), &err);
     else if (action && (strcmp(action, "pause") == 0 || strcmp(action, "resume") == 0))
-        answer(api, rq, kap_influxdb_pause(api->influxdb, cluster, strcmp(action, "pause") == 0, &err), &err);
+        finish_command(api, rq, kap_influxdb_pause(api->influxdb, cluster, strcmp(action, "pause") == 0, &err), &err);
     else
         kap_reply_error(rq, 400, "must provide \"action\": \"retry\", \"pause\" or \"resume\"");
     json_decref(json);
 }
 
-static void drop(void *ctx, struct kap_request *rq)
+static void drop_points(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str before = kap_request_query(rq, "before");
-    const struct kap_influxdb_choice choice = choice_of(rq, kap_request_tail(rq));
+    const struct kap_influxdb_queue_filter filter = read_queue_filter(rq, kap_request_tail(rq));
     struct kap_error err;
     int64_t before_ns = 0, points;
     bool refused;
-    if (!is_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
+    if (!require_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
         return;
     if (before.n && kap_time_parse_rfc3339(before, &before_ns, &err) != KAP_OK)
         kap_reply_error(rq, 400, "invalid before parameter: %s", err.msg);
     else
-        answer(api, rq, kap_influxdb_drop(api->influxdb, &choice, refused, before_ns, &points, &err), &err);
+        finish_command(api, rq, kap_influxdb_drop(api->influxdb, &filter, refused, before_ns, &points, &err), &err);
 }
 
 /* --- export --- */
@@ -149,7 +151,7 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t n)
     return got ? (int64_t)got : -1;
 }
 
-static void lines_done(void *ctx)
+static void free_export(void *ctx)
 {
     kap_influxdb_export_free(ctx);
 }
@@ -162,14 +164,14 @@ static void export_lines(void *ctx, struct kap_request *rq)
     struct kap_influxdb_export *x;
     struct kap_error err;
     bool refused;
-    if (!is_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
+    if (!require_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
         return;
     if (!kap_str_has_suffix(name, end)) {
         kap_reply_error(rq, 404, "there is /influxdb/queues/NAME/lines");
         return;
     }
-    const struct kap_influxdb_choice choice = choice_of(rq, kap_strn(name.p, name.n - end.n));
-    const enum kap_status st = kap_influxdb_export_new(api->influxdb, &choice, refused, &x, &err);
+    const struct kap_influxdb_queue_filter filter = read_queue_filter(rq, kap_strn(name.p, name.n - end.n));
+    const enum kap_status st = kap_influxdb_export_new(api->influxdb, &filter, refused, &x, &err);
     if (st != KAP_OK) {
         kap_reply_failure(rq, st, &err);
         return;
@@ -179,16 +181,16 @@ static void export_lines(void *ctx, struct kap_request *rq)
                                            .size = UINT64_MAX,
                                            .content_type = "text/plain; charset=utf-8",
                                            .read = read_lines,
-                                           .done = lines_done });
+                                           .done = free_export });
 }
 
 const struct kap_route kap_routes_influxdb[] = {
-    { "GET", "/influxdb/queues", list, KAP_ROUTE_WAITS, 0 },
+    { "GET", "/influxdb/queues", list_queues, KAP_ROUTE_WAITS, 0 },
     { "GET", "/influxdb/queues/", export_lines, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
       "database retention-policy refused" },
-    { "POST", "/influxdb/queues/", act, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, "database retention-policy",
+    { "POST", "/influxdb/queues/", run_action, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, "database retention-policy",
       "action", .audit = "action" },
-    { "DELETE", "/influxdb/queues/", drop, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
+    { "DELETE", "/influxdb/queues/", drop_points, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
       "database retention-policy refused before" },
     { 0 },
 };

@@ -25,7 +25,7 @@ void kap_prometheus_end_reply(struct kap_request *rq, struct kap_json *j)
     kap_reply_body(rq, 200, NULL);
 }
 
-static void show_build(void *ctx, struct kap_request *rq)
+static void show_build_info(void *ctx, struct kap_request *rq)
 {
     struct kap_json j;
     kap_prometheus_begin_reply(rq, &j);
@@ -39,7 +39,7 @@ static void show_build(void *ctx, struct kap_request *rq)
 /* --- queries --- */
 
 /* "1 + 1": a query that needs no data. */
-static bool add_up(struct kap_str text, double *sum)
+static bool evaluate_sum(struct kap_str text, double *sum)
 {
     *sum = 0;
     for (;;) {
@@ -67,14 +67,14 @@ static void refuse_query(struct kap_request *rq, int status, const char *why)
     kap_reply_body(rq, status, NULL);
 }
 
-static void answer_query(void *ctx, struct kap_request *rq)
+static void serve_instant_query(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     KAP_AUTO_BUF struct kap_buf value = { 0 };
     const int64_t now_ms = kap_clock_wall(api->clock) / 1000000;
     struct kap_json j;
     double sum;
-    if (!add_up(kap_request_form(rq, "query"), &sum)) {
+    if (!evaluate_sum(kap_request_form(rq, "query"), &sum)) {
         refuse_query(rq, 400, "Kapacitor keeps no metrics: ask InfluxDB for them. Alerts are at /api/v1/rules");
         return;
     }
@@ -120,7 +120,7 @@ static enum kap_status query_store(const struct kap_graph *g, struct kap_prometh
 }
 
 /* The request names a task and no expression, so a reader cannot use the store's credentials for other data. */
-static void show_range(void *ctx, struct kap_request *rq)
+static void serve_range_query(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str id = kap_request_query(rq, "task");
@@ -149,9 +149,9 @@ static void show_range(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_prometheus[] = {
     { "GET", "//api/v1/alerts", kap_prometheus_show_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "GET", "//api/v1/rules", kap_prometheus_show_rules, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "type task" },
-    { "GET", "//api/v1/status/buildinfo", show_build, KAP_FOR_API, 0 },
-    { "GET", "//api/v1/query", answer_query, KAP_FOR_API, 0, "query time timeout limit" },
-    { "POST", "//api/v1/query", answer_query, KAP_FOR_API | KAP_FOR_READERS, 0, "query time timeout limit" },
-    { "GET", "//api/v1/query_range", show_range, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "task start end step" },
+    { "GET", "//api/v1/status/buildinfo", show_build_info, KAP_FOR_API, 0 },
+    { "GET", "//api/v1/query", serve_instant_query, KAP_FOR_API, 0, "query time timeout limit" },
+    { "POST", "//api/v1/query", serve_instant_query, KAP_FOR_API | KAP_FOR_READERS, 0, "query time timeout limit" },
+    { "GET", "//api/v1/query_range", serve_range_query, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "task start end step" },
     { 0 },
 };

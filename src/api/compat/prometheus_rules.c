@@ -15,7 +15,7 @@
 
 /* --- alerts --- */
 
-static void write_text(void *j, struct kap_str key, struct kap_str value)
+static void write_string_member(void *j, struct kap_str key, struct kap_str value)
 {
     kap_json_keyn(j, key);
     kap_json_str(j, value);
@@ -30,7 +30,7 @@ static void write_annotations(struct kap_json *j, const struct kap_event *ev)
     for (size_t i = 0; kap_event_has_labels(ev) && i < ev->nfields; i++) {
         const struct kap_str name = kap_sym_str(ev->fields[i].key);
         if (ev->fields[i].v.type == KAP_STRING && !kap_str_is(name, KAP_RULE_LINK) && !kap_str_is(name, "endsAt"))
-            write_text(j, name, ev->fields[i].v.s);
+            write_string_member(j, name, ev->fields[i].v.s);
     }
     kap_json_object_end(j);
 }
@@ -40,7 +40,7 @@ static void write_alert(struct kap_json *j, const struct kap_event *ev, bool is_
     kap_json_object(j);
     kap_json_key(j, "labels");
     kap_json_object(j);
-    kap_event_labels(ev, write_text, j);
+    kap_event_labels(ev, write_string_member, j);
     kap_json_object_end(j);
     write_annotations(j, ev);
     kap_json_member_cstr(j, "state", is_firing ? "firing" : "pending");
@@ -136,24 +136,24 @@ void kap_prometheus_show_alerts(void *api, struct kap_request *rq)
 
 /* --- rules --- */
 
-struct list { /* JSON whose array is still open */
+struct json_list { /* JSON whose array is still open */
     struct kap_buf text;
     struct kap_json j;
 };
 
 struct rules {
     const struct kap_api *api;
-    struct kap_str only;               /* a task; "": all */
-    struct kap_map *alerts, *groups;   /* struct list by task, and by file and name */
+    struct kap_str only_task;          /* a task; "": all */
+    struct kap_map *alerts, *groups;   /* struct json_list by task, and by file and name */
     const struct kap_task_input *task; /* the present one */
     struct kap_buf error;              /* of that task */
 };
 
-static struct list *get_list(struct kap_map *lists, struct kap_str key)
+static struct json_list *get_list(struct kap_map *lists, struct kap_str key)
 {
-    struct list *l = kap_map_get(lists, key);
+    struct json_list *l = kap_map_get(lists, key);
     if (!l) {
-        l = KAP_NEW(struct list);
+        l = KAP_NEW(struct json_list);
         kap_json_init(&l->j, &l->text, false);
         (void)kap_map_put(lists, key, l);
     }
@@ -164,18 +164,18 @@ static void free_lists(struct kap_map *lists)
 {
     void *l;
     for (size_t i = 0; kap_map_next(lists, &i, NULL, &l);) {
-        kap_buf_done(&((struct list *)l)->text);
+        kap_buf_done(&((struct json_list *)l)->text);
         kap_free(l);
     }
     kap_map_free(lists);
 }
 
-static void sort_in_alert(void *rules, const struct kap_event *ev)
+static void collect_task_alert(void *rules, const struct kap_event *ev)
 {
     const struct rules *r = rules;
-    if (r->only.n && !kap_str_eq(r->only, ev->task))
+    if (r->only_task.n && !kap_str_eq(r->only_task, ev->task))
         return;
-    struct list *l = get_list(r->alerts, ev->task);
+    struct json_list *l = get_list(r->alerts, ev->task);
     if (l->text.n == 0)
         kap_json_array(&l->j);
     write_open_alert(&l->j, ev);
@@ -192,7 +192,7 @@ static struct kap_json *open_group(const struct rules *r, const struct kap_rule_
     const struct kap_str file = c->group.n ? c->file : KAP_STR("kapacitor");
     const struct kap_str name = c->group.n ? c->group : KAP_STR("tasks");
     KAP_AUTO_FREE char *key = kap_asprintf("%.*s\n%.*s", KAP_STR_ARG(file), KAP_STR_ARG(name));
-    struct list *l = get_list(r->groups, kap_str(key));
+    struct json_list *l = get_list(r->groups, kap_str(key));
     if (l->text.n)
         return &l->j;
     kap_json_object(&l->j);
@@ -209,14 +209,14 @@ static void write_entries(struct kap_json *j, const char *key, struct kap_rule_e
     kap_json_key(j, key);
     kap_json_object(j);
     for (size_t i = 0; i < entries.n; i++)
-        write_text(j, kap_sym_str(entries.v[i].key), entries.v[i].val);
+        write_string_member(j, kap_sym_str(entries.v[i].key), entries.v[i].val);
     kap_json_object_end(j);
 }
 
 /* `running` NULL: the alert table has the alerts. */
 static void write_state(const struct rules *r, bool is_node, const struct kap_node *running, struct kap_json *j)
 {
-    struct list *open = running ? NULL : kap_map_get(r->alerts, r->task->id);
+    struct json_list *open = running ? NULL : kap_map_get(r->alerts, r->task->id);
     struct instances all = { j, .has_firing = open != NULL };
     int64_t evaluated_ns = is_node ? 0 : kap_clock_wall(r->api->clock);
     kap_json_key(j, "alerts");
@@ -229,7 +229,7 @@ static void write_state(const struct rules *r, bool is_node, const struct kap_no
     } else {
         kap_json_raw(j, open ? kap_buf_str(&open->text) : KAP_STR("[]"));
     }
-    const bool is_known = r->task->presence == KAP_TASK_PRESENT && evaluated_ns;
+    const bool is_known = r->task->status == KAP_TASK_PRESENT && evaluated_ns;
     kap_json_member_cstr(j, "state", all.has_firing ? "firing" : all.has_any ? "pending" : "inactive");
     kap_json_member_cstr(j, "health", r->error.n ? "err" : is_known ? "ok" : "unknown");
     if (r->error.n)
@@ -288,7 +288,7 @@ static bool write_defined_rules(const struct rules *r)
 static void write_task(void *rules, const struct kap_task_input *task)
 {
     struct rules *r = rules;
-    if (r->only.n && !kap_str_eq(r->only, task->id))
+    if (r->only_task.n && !kap_str_eq(r->only_task, task->id))
         return;
     r->task = task;
     kap_buf_reset(&r->error);
@@ -305,7 +305,7 @@ void kap_prometheus_show_rules(void *api, struct kap_request *rq)
     struct rules r = { api, only, kap_map_new(), kap_map_new() };
     struct kap_json j;
     void *group;
-    kap_each_alert(api, sort_in_alert, &r);
+    kap_each_alert(api, collect_task_alert, &r);
     kap_tasks_each_enabled(r.api->tasks, write_task, &r);
     if (kap_map_len(r.groups) == 0)
         (void)open_group(&r, &(struct kap_rule_config){ 0 }, 0);
@@ -314,7 +314,7 @@ void kap_prometheus_show_rules(void *api, struct kap_request *rq)
     kap_json_key(&j, "groups");
     kap_json_array(&j);
     for (size_t i = 0; kap_map_next(r.groups, &i, NULL, &group);) {
-        struct list *l = group;
+        struct json_list *l = group;
         kap_json_array_end(&l->j);
         kap_json_object_end(&l->j);
         kap_json_raw(&j, kap_buf_str(&l->text));

@@ -50,10 +50,10 @@ static struct kap_str take_statement(struct kap_str *text)
 
 struct listing {
     struct kap_json *j;
-    struct kap_str db;    /* of measurements; empty: of all */
-    struct kap_str usual; /* the retention policy that was listed */
-    struct kap_str last;  /* they come sorted */
-    bool any;
+    struct kap_str db;         /* of measurements; empty: of all */
+    struct kap_str default_rp; /* the retention policy that was listed */
+    struct kap_str last;       /* they come sorted */
+    bool has_last;
 };
 
 static void write_name(struct kap_json *j, struct kap_str name)
@@ -66,9 +66,9 @@ static void write_name(struct kap_json *j, struct kap_str name)
 static void write_database(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
 {
     struct listing *l = ctx;
-    if (l->any && kap_str_eq(l->last, db))
+    if (l->has_last && kap_str_eq(l->last, db))
         return;
-    l->any = true;
+    l->has_last = true;
     l->last = db;
     write_name(l->j, db);
 }
@@ -112,7 +112,7 @@ static void write_names(const struct kap_api *api, struct kap_json *j, const cha
     struct listing l = { .j = j, .db = db };
     const bool databases = strcmp(name, "databases") == 0;
     begin_series(j, name, columns, KAP_COUNT(columns));
-    kap_engine_ingress(api->engine, databases ? write_database : write_measurement, &l);
+    kap_engine_each_ingress(api->engine, databases ? write_database : write_measurement, &l);
     end_series(j);
 }
 
@@ -131,9 +131,10 @@ static void write_further_policy(void *ctx, struct kap_str db, struct kap_str rp
                                  int64_t points)
 {
     struct listing *l = ctx;
-    if (!kap_str_eq(l->db, db) || rp.n == 0 || kap_str_eq(l->usual, rp) || (l->any && kap_str_eq(l->last, rp)))
+    if (!kap_str_eq(l->db, db) || rp.n == 0 || kap_str_eq(l->default_rp, rp) ||
+        (l->has_last && kap_str_eq(l->last, rp)))
         return;
-    l->any = true;
+    l->has_last = true;
     l->last = rp;
     write_policy(l->j, rp, false);
 }
@@ -141,15 +142,15 @@ static void write_further_policy(void *ctx, struct kap_str db, struct kap_str rp
 static void write_policies(const struct kap_api *api, struct kap_json *j, struct kap_str db)
 {
     static const char *const columns[] = { "name", "duration", "shardGroupDuration", "replicaN", "default" };
-    struct listing l = { .j = j, .db = db, .usual = kap_write_policy(api, KAP_STR("")) };
+    struct listing l = { .j = j, .db = db, .default_rp = kap_write_policy(api, KAP_STR("")) };
     begin_series(j, "", columns, KAP_COUNT(columns));
-    write_policy(j, l.usual, true);
-    kap_engine_ingress(api->engine, write_further_policy, &l);
+    write_policy(j, l.default_rp, true);
+    kap_engine_each_ingress(api->engine, write_further_policy, &l);
     end_series(j);
 }
 
 /* The name behind ON; without one the request's own. */
-static struct kap_str database_of(struct kap_str statement, struct kap_str db)
+static struct kap_str find_database(struct kap_str statement, struct kap_str db)
 {
     if (!take_word(&statement, "ON"))
         return db;
@@ -159,7 +160,7 @@ static struct kap_str database_of(struct kap_str statement, struct kap_str db)
     return end ? kap_strn(statement.p + 1, (size_t)(end - statement.p) - 1) : statement;
 }
 
-static bool creates(struct kap_str statement)
+static bool is_create_statement(struct kap_str statement)
 {
     return take_word(&statement, "CREATE") && (take_word(&statement, "DATABASE") || take_word(&statement, "RETENTION"));
 }
@@ -169,14 +170,14 @@ static void write_result(const struct kap_api *api, struct kap_json *j, struct k
 {
     kap_json_object(j);
     kap_json_member_i64(j, "statement_id", id);
-    const bool makes = creates(statement), shows = take_word(&statement, "SHOW");
-    if (shows && take_word(&statement, "DATABASES")) {
+    const bool is_create = is_create_statement(statement), is_show = take_word(&statement, "SHOW");
+    if (is_show && take_word(&statement, "DATABASES")) {
         write_names(api, j, "databases", KAP_STR(""));
-    } else if (shows && take_word(&statement, "MEASUREMENTS")) { /* Grafana's test of a data source */
-        write_names(api, j, "measurements", database_of(statement, db));
-    } else if (shows && take_word(&statement, "RETENTION") && take_word(&statement, "POLICIES")) {
-        write_policies(api, j, database_of(statement, db));
-    } else if (!makes) {
+    } else if (is_show && take_word(&statement, "MEASUREMENTS")) { /* Grafana's test of a data source */
+        write_names(api, j, "measurements", find_database(statement, db));
+    } else if (is_show && take_word(&statement, "RETENTION") && take_word(&statement, "POLICIES")) {
+        write_policies(api, j, find_database(statement, db));
+    } else if (!is_create) {
         kap_json_member_cstr(
             j, "error",
             "Kapacitor makes and shows databases, retention policies and measurements: ask InfluxDB for "

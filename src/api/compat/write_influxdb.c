@@ -11,7 +11,7 @@
 
 /* --- version 2 --- */
 
-static const char *code_of(int status)
+static const char *get_v2_error_code(int status)
 {
     return status == 400   ? "invalid"
            : status == 401 ? "unauthorized"
@@ -26,7 +26,7 @@ static void refuse_v2(const struct kap_api *api, struct kap_request *rq, const s
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_member_str(&j, "code", kap_str(code_of(status)));
+    kap_json_member_str(&j, "code", kap_str(get_v2_error_code(status)));
     kap_json_member_str(&j, "message", kap_str(why));
     kap_json_object_end(&j);
     kap_reply_body(rq, status, NULL);
@@ -41,44 +41,45 @@ static void set_bucket(const struct kap_api *api, struct kap_write *w, struct ka
 }
 
 /* There are no minutes and hours. */
-static struct kap_str precision_of(struct kap_str given)
+static struct kap_str parse_precision(struct kap_str given)
 {
     const struct kap_str unit = kap_write_precision(given);
     return kap_str_is(unit, "m") || kap_str_is(unit, "h") ? KAP_STR("") : unit;
 }
 
-static struct kap_write write_v2(const struct kap_api *api, const struct kap_request *rq)
+static struct kap_write read_v2_request(const struct kap_api *api, const struct kap_request *rq)
 {
-    struct kap_write w = { .precision = precision_of(kap_request_query(rq, "precision")),
+    struct kap_write w = { .precision = parse_precision(kap_request_query(rq, "precision")),
                            .body = kap_request_body(rq) };
     set_bucket(api, &w, kap_request_query(rq, "bucket"));
     return w;
 }
 
-static void answer_partly_v2(struct kap_request *rq, void *ctx, const char *why)
+static void respond_partial_v2(struct kap_request *rq, void *ctx, const char *why)
 {
     refuse_v2(NULL, rq, NULL, 400, kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
 }
 
 static void *begin_v2(void *ctx, struct kap_request *rq)
 {
-    const struct kap_write w = write_v2(ctx, rq);
-    return w.precision.n ? kap_write_intake(ctx, rq, &w) : NULL;
+    const struct kap_write w = read_v2_request(ctx, rq);
+    return w.precision.n ? kap_write_intake_begin(ctx, rq, &w) : NULL;
 }
 
 static const struct kap_intake intake_v2 = { begin_v2, kap_write_intake_piece, kap_write_intake_done,
-                                             kap_write_intake_held };
+                                             kap_write_intake_bytes };
 
 static void serve_v2(void *ctx, struct kap_request *rq)
 {
-    const struct kap_write w = write_v2(ctx, rq);
+    const struct kap_write w = read_v2_request(ctx, rq);
     if (w.db.n == 0)
         refuse_v2(ctx, rq, &w, 400, "bucket is required: DATABASE/RETENTION-POLICY");
     else if (w.precision.n == 0)
         refuse_v2(ctx, rq, &w, 400, "precision must be ns, us, ms or s");
     else
-        kap_api_write(ctx, rq, &w,
-                      &(struct kap_write_responses){ .refused = refuse_v2, .taken_partly = answer_partly_v2 });
+        kap_api_write(
+            ctx, rq, &w,
+            &(struct kap_write_responses){ .on_refused = refuse_v2, .on_partly_accepted = respond_partial_v2 });
 }
 
 /* --- version 3 --- */
@@ -122,7 +123,7 @@ static void write_bad_line(struct kap_json *j, const struct bad_line *l)
 }
 
 /* 400 means that some lines are missing: https://docs.influxdata.com/influxdb3/core/write-data/http-api/v3-write-lp/ */
-static void answer_partly_v3(struct kap_request *rq, void *ctx, const char *why)
+static void respond_partial_v3(struct kap_request *rq, void *ctx, const char *why)
 {
     const struct bad_lines *bad = ctx;
     struct kap_json j;
@@ -144,7 +145,7 @@ static void refuse_v3(const struct kap_api *api, struct kap_request *rq, const s
     const struct bad_lines *bad = w->bad_line_ctx;
     struct kap_json j;
     if (status == 400 && bad->first && bad->accept_partial) {
-        answer_partly_v3(rq, w->bad_line_ctx, why);
+        respond_partial_v3(rq, w->bad_line_ctx, why);
         return;
     }
     kap_reply_json(rq, &j);
@@ -168,11 +169,12 @@ static void serve_v3(void *ctx, struct kap_request *rq)
                                .last = &bad->first };
     w.all_or_nothing = !bad->accept_partial;
     set_bucket(ctx, &w, kap_request_query(rq, "db"));
-    w.precision = precision.n == 0 || kap_str_is_nocase(precision, "auto") ? KAP_STR("auto") : precision_of(precision);
+    w.precision = precision.n == 0 || kap_str_is_nocase(precision, "auto") ? KAP_STR("auto")
+                                                                           : parse_precision(precision);
     if (w.precision.n == 0)
         refuse_v3(ctx, rq, &w, 400, "precision must be auto, nanosecond, microsecond, millisecond or second");
     else
-        kap_api_write(ctx, rq, &w, &(struct kap_write_responses){ refuse_v3, NULL, answer_partly_v3, bad });
+        kap_api_write(ctx, rq, &w, &(struct kap_write_responses){ refuse_v3, NULL, respond_partial_v3, bad });
 }
 
 const struct kap_route kap_routes_write_influxdb[] = {

@@ -9,17 +9,18 @@
 #include <inttypes.h>
 #include <snappy-c.h>
 
-enum { UNPACKED_BYTES = 128 << 20 };
+enum { DECOMPRESSED_MAX_BYTES = 128 << 20 };
 
-static enum kap_status unpack(struct kap_request *rq, struct kap_str body, struct kap_buf *out, struct kap_error *err)
+static enum kap_status decompress_body(struct kap_request *rq, struct kap_str body, struct kap_buf *out,
+                                       struct kap_error *err)
 {
     size_t n;
     if (snappy_uncompressed_length(body.p, body.n, &n) != SNAPPY_OK)
         return kap_fail(err, KAP_EINVAL, "the body is not packed with snappy");
-    if (n > UNPACKED_BYTES)
-        return kap_fail(err, KAP_ELIMIT, "the body has %zu bytes unpacked, more than %d", n, UNPACKED_BYTES);
-    if (!kap_request_hold(rq, n))
-        return kap_fail(err, KAP_ESTATE, KAP_HTTP_NO_ROOM);
+    if (n > DECOMPRESSED_MAX_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "the body has %zu bytes unpacked, more than %d", n, DECOMPRESSED_MAX_BYTES);
+    if (!kap_request_charge_memory(rq, n))
+        return kap_fail(err, KAP_ESTATE, KAP_HTTP_NO_MEMORY);
     char *to = kap_buf_reserve(out, n + 1);
     if (snappy_uncompress(body.p, body.n, to, &n) != SNAPPY_OK)
         return kap_fail(err, KAP_EINVAL, "the body is not packed with snappy");
@@ -31,7 +32,7 @@ static enum kap_status unpack(struct kap_request *rq, struct kap_str body, struc
 
 enum message { REQUEST_1, REQUEST_2, UNKNOWN_REQUEST };
 
-static enum message message_of(const struct kap_request *rq)
+static enum message detect_message_type(const struct kap_request *rq)
 {
     const char *type = kap_request_header(rq, "Content-Type"), *name = type ? strcasestr(type, "proto=") : NULL;
     if (!name)
@@ -44,7 +45,7 @@ static enum message message_of(const struct kap_request *rq)
 }
 
 /* Some series or samples were left out. 400: they will not be sent again. */
-static void answer_partly(struct kap_request *rq, void *ctx, const char *why)
+static void respond_partial(struct kap_request *rq, void *ctx, const char *why)
 {
     kap_reply_text(rq, 400, "%s", why);
 }
@@ -62,7 +63,7 @@ static void report_count(struct kap_request *rq, const char *name, uint64_t n)
 }
 
 /* The samples are. A part that is not must not be confirmed, and is not worth another attempt: that is 400. */
-static void confirm(struct kap_request *rq, void *ctx)
+static void respond_written(struct kap_request *rq, void *ctx)
 {
     const struct written *w = ctx;
     if (w->reports_counts) {
@@ -82,57 +83,60 @@ static void confirm(struct kap_request *rq, void *ctx)
 
 /* --- the route --- */
 
-static void refuse(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
-                   const char *why)
+static void refuse_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
+                         const char *why)
 {
     kap_reply_text(rq, status, "%s", why);
 }
 
-static void write_any(const struct kap_api *api, struct kap_request *rq, struct kap_write *w, bool is_2)
+static void write_message(const struct kap_api *api, struct kap_request *rq, struct kap_write *w, bool is_version_2)
 {
-    KAP_AUTO_BUF struct kap_buf body = { .max = UNPACKED_BYTES };
+    KAP_AUTO_BUF struct kap_buf body = { .max = DECOMPRESSED_MAX_BYTES };
     struct written *written = KAP_ARENA_NEW(kap_request_arena(rq), struct written);
     struct kap_error err;
-    *written = (struct written){ .reports_counts = is_2 };
-    if (!is_2) {
-        written->counts.histograms = kap_remote_write_histograms(w->body);
-    } else if (kap_remote_write_2(w->body, &body, &written->counts, &err) == KAP_OK) {
+    *written = (struct written){ .reports_counts = is_version_2 };
+    if (!is_version_2) {
+        written->counts.histograms = kap_remote_write_count_histograms(w->body);
+    } else if (kap_remote_write_convert_v2(w->body, &body, &written->counts, &err) == KAP_OK) {
         w->body = kap_buf_str(&body);
     } else {
-        refuse(api, rq, w, err.status == KAP_ELIMIT ? 413 : 400, err.msg);
+        refuse_write(api, rq, w, err.status == KAP_ELIMIT ? 413 : 400, err.msg);
         return;
     }
     kap_api_write(api, rq, w,
-                  &(struct kap_write_responses){
-                      .refused = refuse, .taken = confirm, .taken_partly = answer_partly, .ctx = written });
+                  &(struct kap_write_responses){ .on_refused = refuse_write,
+                                                 .on_accepted = respond_written,
+                                                 .on_partly_accepted = respond_partial,
+                                                 .ctx = written });
 }
 
-static void serve(void *ctx, struct kap_request *rq)
+static void serve_remote_write(void *ctx, struct kap_request *rq)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    const enum message message = message_of(rq);
+    const enum message message = detect_message_type(rq);
     struct kap_error err;
     struct kap_write w = { .db = kap_request_query(rq, "db"),
                            .rp = kap_write_policy(ctx, kap_request_query(rq, "rp")),
                            .precision = KAP_STR("ms"),
                            .remote_write = true };
     if (message == UNKNOWN_REQUEST) {
-        refuse(ctx, rq, &w, 415, "known here are prometheus.WriteRequest and io.prometheus.write.v2.Request");
+        refuse_write(ctx, rq, &w, 415, "known here are prometheus.WriteRequest and io.prometheus.write.v2.Request");
         return;
     }
     if (w.db.n == 0) {
-        refuse(ctx, rq, &w, 400, "say which database is meant: /api/v1/prom/write?db=NAME");
+        refuse_write(ctx, rq, &w, 400, "say which database is meant: /api/v1/prom/write?db=NAME");
         return;
     }
-    if (unpack(rq, kap_request_body(rq), &body, &err) != KAP_OK) {
-        refuse(ctx, rq, &w, err.status == KAP_ELIMIT ? 413 : err.status == KAP_ESTATE ? 503 : 400, err.msg);
+    if (decompress_body(rq, kap_request_body(rq), &body, &err) != KAP_OK) {
+        refuse_write(ctx, rq, &w, err.status == KAP_ELIMIT ? 413 : err.status == KAP_ESTATE ? 503 : 400, err.msg);
         return;
     }
     w.body = kap_buf_str(&body);
-    write_any(ctx, rq, &w, message == REQUEST_2);
+    write_message(ctx, rq, &w, message == REQUEST_2);
 }
 
 const struct kap_route kap_routes_write_prometheus[] = {
-    { "POST", "//api/v1/prom/write", serve, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE, 0, "db rp" },
+    { "POST", "//api/v1/prom/write", serve_remote_write, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE, 0,
+      "db rp" },
     { 0 },
 };

@@ -26,27 +26,27 @@
 #define NAME_COOKIE "kapacitor-name"
 enum { NAME_BYTES = 200, FORM_BYTES = 4096 };
 
-struct visit {
+struct link_request {
     const struct kap_api *api;
     struct kap_request *rq;
     struct kap_action_link link;
-    struct answer_view view;
+    struct action_page page;
     json_t *topics; /* of the alert, as silences name alerts */
 };
 
 /* --- the alert --- */
 
-struct search {
-    uint64_t number;
+struct alert_search {
+    uint64_t hash;
     const struct kap_listed_alert *alert;
     const struct kap_sym *topic;
 };
 
-static void consider(void *ctx, const struct kap_listed_alert *a)
+static void match_alert(void *ctx, const struct kap_listed_alert *a)
 {
-    struct search *s = ctx;
+    struct alert_search *s = ctx;
     for (size_t i = 0; i < a->ntopics; i++) {
-        if ((s->alert && a->ended_ns) || kap_action_link_alert(kap_sym_str(a->topics[i]), a->id) != s->number)
+        if ((s->alert && a->ended_ns) || kap_action_link_alert(kap_sym_str(a->topics[i]), a->id) != s->hash)
             continue;
         s->alert = a;
         s->topic = a->topics[i];
@@ -54,36 +54,36 @@ static void consider(void *ctx, const struct kap_listed_alert *a)
 }
 
 /* "a-0123456789abcdef": an alert has at most one silence that a link has made. */
-static const char *silence_id(const struct visit *v)
+static const char *make_silence_id(const struct link_request *v)
 {
     return kap_arena_printf(kap_request_arena(v->rq), "a-%016llx", (unsigned long long)v->link.alert);
 }
 
-static void look_for_silence(void *ctx, const struct kap_silence *s)
+static void check_link_silence(void *ctx, const struct kap_silence *s)
 {
-    struct visit *v = ctx;
-    v->view.silenced |= kap_str_is(s->id, silence_id(v)) && kap_silence_holds_at(s, v->view.now_ns);
+    struct link_request *v = ctx;
+    v->page.is_silenced_by_link |= kap_str_is(s->id, make_silence_id(v)) && kap_silence_is_active_at(s, v->page.now_ns);
 }
 
-static void describe(struct visit *v, const struct alert_selection *s, const struct search *found)
+static void describe_alert(struct link_request *v, const struct alert_selection *s, const struct alert_search *found)
 {
     const struct kap_listed_alert *a = found->alert;
-    const struct alert_item it = alert_item_of(s, a);
+    const struct alert_item it = alert_make_item(s, a);
     struct kap_arena *arena = kap_request_arena(v->rq);
-    v->view = (struct answer_view){ .topic = kap_sym_str(found->topic),
+    v->page = (struct action_page){ .topic = kap_sym_str(found->topic),
                                     .id = kap_arena_str(arena, a->id),
                                     .message = kap_arena_str(arena, a->message),
                                     .level = a->level,
                                     .state = it.state,
                                     .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
-                                    .by = kap_arena_str(arena, it.by),
+                                    .ack_by = kap_arena_str(arena, it.ack_by),
                                     .receiver = KAP_STR(""),
                                     .person = KAP_STR(""),
-                                    .with_incident = v->link.covers_incident,
+                                    .covers_incident = v->link.covers_incident,
                                     .now_ns = s->now_ns };
     for (size_t i = 0; i < a->nresults; i++)
         if (kap_action_link_receiver(kap_sym_str(a->results[i].handler)) == v->link.receiver)
-            v->view.receiver = kap_sym_str(a->results[i].handler);
+            v->page.receiver = kap_sym_str(a->results[i].handler);
     json_array_clear(v->topics);
     for (size_t i = 0; i < a->ntopics; i++) {
         json_t *entry = json_object();
@@ -94,12 +94,12 @@ static void describe(struct visit *v, const struct alert_selection *s, const str
 }
 
 struct receiver_search {
-    const struct visit *v;
+    const struct link_request *v;
     struct kap_str id;
     bool is_ambiguous;
 };
 
-static void consider_receiver(void *ctx, const struct kap_topic_receiver *r)
+static void match_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     struct receiver_search *s = ctx;
     if (kap_action_link_receiver(r->id) != s->v->link.receiver)
@@ -110,132 +110,135 @@ static void consider_receiver(void *ctx, const struct kap_topic_receiver *r)
 
 /* A member may not know yet who was notified, but it has the handlers and contacts of the alert. The token has only a short hash of
  * the receiver, so it names nobody if two of them have that hash. */
-static void find_receiver(struct visit *v)
+static void find_receiver(struct link_request *v)
 {
-    struct receiver_search s = { v, v->view.receiver, false };
+    struct receiver_search s = { v, v->page.receiver, false };
     for (size_t i = 0; i < json_array_size(v->topics); i++) {
         const char *topic = json_string_value(json_object_get(json_array_get(v->topics, i), "topic"));
-        kap_topics_each_receiver(v->api->topics, kap_str(topic ? topic : ""), v->view.id, consider_receiver, &s);
+        kap_topics_each_receiver(v->api->topics, kap_str(topic ? topic : ""), v->page.id, match_receiver, &s);
     }
-    v->view.receiver = s.is_ambiguous ? KAP_STR("") : s.id;
-    const char *slash = memchr(v->view.receiver.p, '/', v->view.receiver.n); /* a contact is "ann/ntfy" */
+    v->page.receiver = s.is_ambiguous ? KAP_STR("") : s.id;
+    const char *slash = memchr(v->page.receiver.p, '/', v->page.receiver.n); /* a contact is "ann/ntfy" */
     if (slash)
-        v->view.person = kap_strn(v->view.receiver.p, (size_t)(slash - v->view.receiver.p));
+        v->page.person = kap_strn(v->page.receiver.p, (size_t)(slash - v->page.receiver.p));
 }
 
-static void take_first(void *ctx, const struct kap_listed_alert *a)
+static void prefer_open_alert(void *ctx, const struct kap_listed_alert *a)
 {
-    struct search *s = ctx;
+    struct alert_search *s = ctx;
     if (s->alert->ended_ns)
-        *s = (struct search){ kap_action_link_alert(kap_sym_str(a->topics[0]), a->id), a, a->topics[0] };
+        *s = (struct alert_search){ kap_action_link_alert(kap_sym_str(a->topics[0]), a->id), a, a->topics[0] };
 }
 
 /* False: the alert ended more than an hour ago. If the link is for its incident, an open alert of that takes its place. */
-static bool look(struct visit *v)
+static bool load_alert(struct link_request *v)
 {
     struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
-    struct search found = { .number = v->link.alert };
+    struct alert_search found = { .hash = v->link.alert };
     struct alert_selection s;
     if (alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
         return false;
-    kap_listing_each(s.listing, consider, &found);
+    kap_listing_each(s.listing, match_alert, &found);
     /* An alert that comes back within an hour continues its incident. A link from before that is about another problem. */
     if (found.alert &&
-        found.alert->marks.began_ns / KAP_S > v->link.expires_s - KAP_ACTION_LINK_LASTS_S + KAP_LISTED_ENDED_S)
+        found.alert->timestamps.began_ns / KAP_S > v->link.expires_s - KAP_ACTION_LINK_VALID_S + KAP_LISTED_ENDED_S)
         found.alert = NULL;
     if (found.alert && v->link.covers_incident)
-        alert_each_of_incident(&s, found.alert, take_first, &found);
-    v->link.alert = found.number;
+        alert_each_of_incident(&s, found.alert, prefer_open_alert, &found);
+    v->link.alert = found.hash;
     if (found.alert)
-        describe(v, &s, &found);
+        describe_alert(v, &s, &found);
     alert_select_done(&s);
     if (!found.alert)
         return false;
     find_receiver(v);
-    kap_silences_each(silences, look_for_silence, v);
-    v->view.answers = kap_action_link_state(v->api->users, silences, v->api->topics, v->view.topic, v->view.id,
-                                            v->view.now_ns);
+    kap_silences_each(silences, check_link_silence, v);
+    v->page.link_state = kap_action_link_get_state(v->api->users, silences, v->api->topics, v->page.topic, v->page.id,
+                                                   v->page.now_ns);
     return true;
 }
 
 /* --- answers --- */
 
-static void reply(struct visit *v, int status)
+static void reply_html(struct link_request *v, int status)
 {
-    kap_reply_header(v->rq, "Content-Security-Policy", answer_page_policy());
+    kap_reply_header(v->rq, "Content-Security-Policy", action_page_get_policy());
     kap_reply_header(v->rq, "Referrer-Policy", "no-referrer");
     kap_reply_header(v->rq, "Cache-Control", "no-store");
     kap_reply_body(v->rq, status, "text/html; charset=utf-8");
 }
 
 /* False: answered. */
-static bool open_link(struct visit *v)
+static bool open_link(struct link_request *v)
 {
     const struct kap_config_alert *alert = kap_config_section(v->api->config, "alert");
     const struct kap_config_http *http = kap_config_section(v->api->config, "http");
     const int64_t now_s = kap_clock_wall(v->api->clock) / KAP_S;
     if (alert->answer_links && http->console_url.n &&
-        kap_action_link_check(v->api->users, kap_request_tail(v->rq), now_s, &v->link) && look(v))
+        kap_action_link_check(v->api->users, kap_request_tail(v->rq), now_s, &v->link) && load_alert(v))
         return true;
-    answer_page_ended(kap_request_out(v->rq));
-    reply(v, 404);
+    action_page_write_expired(kap_request_out(v->rq));
+    reply_html(v, 404);
     return false;
 }
 
 /* Who is logged in on this browser, else the person to whom the link was sent, else who has answered with this browser before. */
-static struct kap_str known_name(struct visit *v)
+static struct kap_str get_known_name(struct link_request *v)
 {
     struct kap_str name;
-    if (kap_session_user(v->api->users, v->rq, v->view.now_ns, &name))
+    if (kap_session_user(v->api->users, v->rq, v->page.now_ns, &name))
         return name;
-    if (v->view.person.n)
-        return v->view.person;
-    return kap_unescaped(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
+    if (v->page.person.n)
+        return v->page.person;
+    return kap_path_unescape(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_page(void *ctx, struct kap_request *rq)
 {
-    struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
+    struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
     if (open_link(&v)) {
-        answer_page(&v.view, answer_action_of(kap_request_query(rq, "do")), known_name(&v), NULL, kap_request_out(rq));
-        reply(&v, 200);
+        action_page_write(&v.page, action_page_parse_action(kap_request_query(rq, "do")), get_known_name(&v), NULL,
+                          kap_request_out(rq));
+        reply_html(&v, 200);
     }
     json_decref(v.topics);
 }
 
 /* --- changes --- */
 
-static enum kap_status silence(const struct visit *v, struct kap_str by, struct kap_str note, struct kap_error *err)
+static enum kap_status create_silence(const struct link_request *v, struct kap_str by, struct kap_str note,
+                                      struct kap_error *err)
 {
     struct kap_silence s;
-    json_t *json = json_pack("{s:s, s:O, s:s, s:s%, s:s%}", "id", silence_id(v), "alerts", v->topics, "duration", "2h",
-                             "author", by.p, by.n, "comment", note.p, note.n);
-    enum kap_status st = kap_silence_make(json, v->view.now_ns, &s, err);
+    json_t *json = json_pack("{s:s, s:O, s:s, s:s%, s:s%}", "id", make_silence_id(v), "alerts", v->topics, "duration",
+                             "2h", "author", by.p, by.n, "comment", note.p, note.n);
+    enum kap_status st = kap_silence_make(json, v->page.now_ns, &s, err);
     if (st == KAP_OK)
-        st = kap_stored_silences_put(v->api->silences, &s, v->view.now_ns, err);
+        st = kap_stored_silences_put(v->api->silences, &s, v->page.now_ns, err);
     json_decref(json);
     return st;
 }
 
-static enum kap_status change(const struct visit *v, enum answer_action what, struct kap_str by, struct kap_error *err)
+static enum kap_status apply_action(const struct link_request *v, enum link_action what, struct kap_str by,
+                                    struct kap_error *err)
 {
-    const struct answer_view *a = &v->view;
+    const struct action_page *a = &v->page;
     const char *note = a->receiver.n ? kap_arena_printf(kap_request_arena(v->rq), "by a link that %.*s was sent",
                                                         KAP_STR_ARG(a->receiver))
                                      : "by a link";
-    const struct kap_alert_choice which = { a->topic, a->id, a->with_incident };
+    const struct kap_alert_choice which = { a->topic, a->id, a->covers_incident };
     switch (what) {
-    case ANSWER_TAKE: return kap_alert_take(v->api, which, by, kap_str(note), err);
-    case ANSWER_RELEASE: return kap_alert_release(v->api, which, err);
-    case ANSWER_SILENCE: return silence(v, by, kap_str(note), err);
-    case ANSWER_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(silence_id(v)), err);
-    case ANSWER_NONE: break;
+    case ACTION_ACKNOWLEDGE: return kap_alert_acknowledge(v->api, which, by, kap_str(note), err);
+    case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, which, err);
+    case ACTION_SILENCE: return create_silence(v, by, kap_str(note), err);
+    case ACTION_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(make_silence_id(v)), err);
+    case ACTION_NONE: break;
     }
     return KAP_EINVAL;
 }
 
 /* What the sender of the request saw: the page's form says it, a button in a notification has it in its link. */
-static struct kap_action_link_state seen(const struct visit *v)
+static struct kap_action_link_state get_seen_state(const struct link_request *v)
 {
     unsigned taken, silenced;
     const struct kap_str form = kap_request_form(v->rq, "seen");
@@ -244,38 +247,38 @@ static struct kap_action_link_state seen(const struct visit *v)
     return v->link.state;
 }
 
-static bool is_outdated(const struct visit *v, enum answer_action what)
+static bool is_outdated(const struct link_request *v, enum link_action what)
 {
-    const struct kap_action_link_state s = seen(v);
-    return what == ANSWER_SILENCE || what == ANSWER_END_SILENCE ? s.silenced != v->view.answers.silenced
-                                                                : s.taken != v->view.answers.taken;
+    const struct kap_action_link_state s = get_seen_state(v);
+    return what == ACTION_SILENCE || what == ACTION_END_SILENCE ? s.silence_count != v->page.link_state.silence_count
+                                                                : s.ack_hash != v->page.link_state.ack_hash;
 }
 
 /* Whether the alert is in the state that the request is for. */
-static bool is_done(const struct answer_view *v, enum answer_action what, struct kap_str by)
+static bool is_in_requested_state(const struct action_page *v, enum link_action what, struct kap_str by)
 {
     switch (what) {
-    case ANSWER_TAKE: return kap_str_eq(v->by, by);
-    case ANSWER_RELEASE: return v->by.n == 0;
-    case ANSWER_SILENCE: return v->state == KAP_ALERT_SILENCED || v->silenced;
-    case ANSWER_END_SILENCE: return !v->silenced;
-    case ANSWER_NONE: break;
+    case ACTION_ACKNOWLEDGE: return kap_str_eq(v->ack_by, by);
+    case ACTION_UNACKNOWLEDGE: return v->ack_by.n == 0;
+    case ACTION_SILENCE: return v->state == KAP_ALERT_SILENCED || v->is_silenced_by_link;
+    case ACTION_END_SILENCE: return !v->is_silenced_by_link;
+    case ACTION_NONE: break;
     }
     return false;
 }
 
 /* A notification's button sends no name: if none is known, it is that of the handler. */
-static struct kap_str name_of(struct visit *v)
+static struct kap_str get_author(struct link_request *v)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
     kap_text_add_valid(&valid, kap_utf8_cut(kap_str_trim(kap_request_form(v->rq, "by")), NAME_BYTES));
     struct kap_str by = kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&valid));
     if (by.n == 0)
-        by = known_name(v);
-    return by.n ? by : v->view.receiver.n ? v->view.receiver : KAP_STR("a link");
+        by = get_known_name(v);
+    return by.n ? by : v->page.receiver.n ? v->page.receiver : KAP_STR("a link");
 }
 
-static void remember(struct visit *v, struct kap_str by)
+static void remember_name(struct link_request *v, struct kap_str by)
 {
     KAP_AUTO_BUF struct kap_buf cookie = { 0 };
     if (kap_request_form(v->rq, "by").n == 0)
@@ -288,65 +291,67 @@ static void remember(struct visit *v, struct kap_str by)
 }
 
 /* People see the page, a notification's button a line of text. */
-static void reply_outcome(struct visit *v, enum answer_action what, struct kap_str by, int status, const char *outcome)
+static void reply_outcome(struct link_request *v, enum link_action what, struct kap_str by, int status,
+                          const char *outcome)
 {
     const char *accept = kap_request_header(v->rq, "Accept");
     if (accept && strstr(accept, "text/html")) {
-        answer_page(&v->view, what, by, outcome, kap_request_out(v->rq));
-        reply(v, status);
+        action_page_write(&v->page, what, by, outcome, kap_request_out(v->rq));
+        reply_html(v, status);
         return;
     }
     kap_buf_addf(kap_request_out(v->rq), "%s\n", outcome);
     kap_reply_body(v->rq, status, "text/plain; charset=utf-8");
 }
 
-static void conclude(struct visit *v, enum answer_action what, struct kap_str by, bool changed)
+static void reply_with_state(struct link_request *v, enum link_action what, struct kap_str by, bool changed)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    const bool good = changed || v->view.state == KAP_ALERT_ENDED || is_done(&v->view, what, by);
-    kap_buf_adds(&text, good ? "Done: " : "Nothing was changed: ");
-    answer_sentence(&v->view, &text);
+    const bool is_success = changed || v->page.state == KAP_ALERT_ENDED || is_in_requested_state(&v->page, what, by);
+    kap_buf_adds(&text, is_success ? "Done: " : "Nothing was changed: ");
+    action_page_write_status(&v->page, &text);
     kap_buf_addc(&text, '.');
-    reply_outcome(v, what, by, good ? 200 : 409, text.p);
+    reply_outcome(v, what, by, is_success ? 200 : 409, text.p);
 }
 
-static void act(struct visit *v, enum answer_action what)
+static void perform_action(struct link_request *v, enum link_action what)
 {
-    const struct kap_str by = name_of(v);
-    const bool silences = what == ANSWER_SILENCE || what == ANSWER_END_SILENCE;
+    const struct kap_str by = get_author(v);
+    const bool is_silence_action = what == ACTION_SILENCE || what == ACTION_END_SILENCE;
     struct kap_error err;
-    if (what == ANSWER_NONE) {
+    if (what == ACTION_NONE) {
         kap_reply_error(v->rq, 400, "do must be take, release, silence or end-silence");
         return;
     }
-    remember(v, by);
-    if (v->view.state == KAP_ALERT_ENDED || is_outdated(v, what)) {
-        conclude(v, what, by, false);
+    remember_name(v, by);
+    if (v->page.state == KAP_ALERT_ENDED || is_outdated(v, what)) {
+        reply_with_state(v, what, by, false);
         return;
     }
-    const enum kap_status st = change(v, what, by, &err);
+    const enum kap_status st = apply_action(v, what, by, &err);
     if (st != KAP_OK) {
         kap_reply_failure(v->rq, st, &err);
         return;
     }
     /* The count only serves to recognise a repeated request, so the answer holds without it, as on a full disk. */
-    if (kap_action_link_count(v->api->users, v->link.alert, silences, v->view.now_ns / KAP_S, &err) != KAP_OK)
+    if (kap_action_link_count_use(v->api->users, v->link.alert, is_silence_action, v->page.now_ns / KAP_S, &err) !=
+        KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "cannot count the use of a link", kap_kv_s("err", err.msg));
-    kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->view.topic),
-            kap_kv_n("event", v->view.id), kap_kv_n("by", by), kap_kv_n("handler", v->view.receiver));
-    (void)look(v);
-    conclude(v, what, by, true);
+    kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->page.topic),
+            kap_kv_n("event", v->page.id), kap_kv_n("by", by), kap_kv_n("handler", v->page.receiver));
+    (void)load_alert(v);
+    reply_with_state(v, what, by, true);
 }
 
-static void answer(void *ctx, struct kap_request *rq)
+static void handle_action(void *ctx, struct kap_request *rq)
 {
     /* the second of two equal requests finds the first one's change */
     static kap_mutex lock = KAP_MUTEX("console/answers");
-    struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
+    struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
     if (open_link(&v)) {
         kap_lock(&lock);
-        (void)look(&v);
-        act(&v, answer_action_of(kap_request_form(rq, "do")));
+        (void)load_alert(&v);
+        perform_action(&v, action_page_parse_action(kap_request_form(rq, "do")));
         kap_unlock(&lock);
     }
     json_decref(v.topics);
@@ -354,7 +359,7 @@ static void answer(void *ctx, struct kap_request *rq)
 
 /* --- their end --- */
 
-static void end_links(void *ctx, struct kap_request *rq)
+static void revoke_links(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
@@ -366,9 +371,9 @@ static void end_links(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_action_links[] = {
-    { "GET", "/" KAP_ACTION_LINK_PATH, show, KAP_FOR_LINKS, 0, "do" },
-    { "HEAD", "/" KAP_ACTION_LINK_PATH, show, KAP_FOR_LINKS, 0, "do" },
-    { "POST", "/" KAP_ACTION_LINK_PATH, answer, KAP_FOR_LINKS, FORM_BYTES, "do seen by" },
-    { "DELETE", "/alerts/links", end_links, KAP_FOR_API, 0 },
+    { "GET", "/" KAP_ACTION_LINK_PATH, show_page, KAP_FOR_LINKS, 0, "do" },
+    { "HEAD", "/" KAP_ACTION_LINK_PATH, show_page, KAP_FOR_LINKS, 0, "do" },
+    { "POST", "/" KAP_ACTION_LINK_PATH, handle_action, KAP_FOR_LINKS, FORM_BYTES, "do seen by" },
+    { "DELETE", "/alerts/links", revoke_links, KAP_FOR_API, 0 },
     { 0 },
 };

@@ -27,17 +27,17 @@ static const char style[] =
 static const struct {
     const char *name, *label;
 } actions[] = {
-    [ANSWER_NONE] = { "", "" },
-    [ANSWER_TAKE] = { "take", "Acknowledge" },
-    [ANSWER_SILENCE] = { "silence", "Silence 2 h" },
-    [ANSWER_RELEASE] = { "release", "Unacknowledge" },
-    [ANSWER_END_SILENCE] = { "end-silence", "End the silence" },
+    [ACTION_NONE] = { "", "" },
+    [ACTION_ACKNOWLEDGE] = { "take", "Acknowledge" },
+    [ACTION_SILENCE] = { "silence", "Silence 2 h" },
+    [ACTION_UNACKNOWLEDGE] = { "release", "Unacknowledge" },
+    [ACTION_END_SILENCE] = { "end-silence", "End the silence" },
 };
 
-enum answer_action answer_action_of(struct kap_str name)
+enum link_action action_page_parse_action(struct kap_str name)
 {
-    enum answer_action a = ANSWER_END_SILENCE;
-    while (a > ANSWER_NONE && !kap_str_is(name, actions[a].name))
+    enum link_action a = ACTION_END_SILENCE;
+    while (a > ACTION_NONE && !kap_str_is(name, actions[a].name))
         a--;
     return a;
 }
@@ -57,7 +57,7 @@ static void make_policy(void)
     policy = kap_buf_take(&text);
 }
 
-const char *answer_page_policy(void)
+const char *action_page_get_policy(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_policy);
@@ -66,7 +66,7 @@ const char *answer_page_policy(void)
 
 /* --- the page --- */
 
-static void begin(struct kap_buf *out, struct kap_str title)
+static void begin_page(struct kap_buf *out, struct kap_str title)
 {
     kap_buf_adds(out, "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
                       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
@@ -75,42 +75,42 @@ static void begin(struct kap_buf *out, struct kap_str title)
     kap_buf_addf(out, " \xc2\xb7 Kapacitor</title>\n<style>%s</style>\n</head>\n<body>\n<main>\n", style);
 }
 
-static void end(struct kap_buf *out)
+static void end_page(struct kap_buf *out)
 {
     kap_buf_adds(out, "</main>\n</body>\n</html>\n");
 }
 
-void answer_sentence(const struct answer_view *v, struct kap_buf *out)
+void action_page_write_status(const struct action_page *v, struct kap_buf *out)
 {
-    const bool silenced = v->silenced || v->state == KAP_ALERT_SILENCED;
+    const bool silenced = v->is_silenced_by_link || v->state == KAP_ALERT_SILENCED;
     if (v->state == KAP_ALERT_ENDED)
         kap_buf_adds(out, "it is OK again");
-    else if (v->by.n)
-        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(v->by), silenced ? ", and it is silenced" : "");
+    else if (v->ack_by.n)
+        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(v->ack_by), silenced ? ", and it is silenced" : "");
     else
         kap_buf_adds(out, silenced ? "it is silenced" : "not acknowledged");
 }
 
-static void add_state(const struct answer_view *v, struct kap_buf *out)
+static void add_state(const struct action_page *v, struct kap_buf *out)
 {
     static const char *const levels[] = { "OK", "Info", "Warning", "Critical" };
     KAP_AUTO_BUF struct kap_buf sentence = { 0 };
     const enum kap_level level = v->state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : v->level;
-    answer_sentence(v, &sentence);
+    action_page_write_status(v, &sentence);
     kap_buf_addf(out, "<p><b class=\"%s\">%s</b> for ", kap_level_name(level), levels[level]);
-    kap_html_span(out, v->now_ns - v->since_ns);
+    kap_html_duration(out, v->now_ns - v->since_ns);
     kap_buf_adds(out, ", ");
     kap_html_text(out, kap_buf_str(&sentence));
     kap_buf_adds(out, ".</p>\n");
 }
 
-static void add_button(enum answer_action a, const char *label, bool main, struct kap_buf *out)
+static void add_button(enum link_action a, const char *label, bool is_primary, struct kap_buf *out)
 {
-    kap_buf_addf(out, "<button%s name=\"do\" value=\"%s\">%s</button>\n", main ? " class=\"main\"" : "",
+    kap_buf_addf(out, "<button%s name=\"do\" value=\"%s\">%s</button>\n", is_primary ? " class=\"main\"" : "",
                  actions[a].name, label ? label : actions[a].label);
 }
 
-static void add_name(const struct answer_view *v, struct kap_str name, struct kap_buf *out)
+static void add_name(const struct action_page *v, struct kap_str name, struct kap_buf *out)
 {
     if (v->person.n) {
         kap_buf_adds(out, "<p>You answer as <b>");
@@ -124,33 +124,33 @@ static void add_name(const struct answer_view *v, struct kap_str name, struct ka
     kap_buf_adds(out, "\"></label>\n");
 }
 
-static void add_form(const struct answer_view *v, enum answer_action first, struct kap_str name, struct kap_buf *out)
+static void add_form(const struct action_page *v, enum link_action preferred, struct kap_str name, struct kap_buf *out)
 {
-    const enum answer_action silence = v->silenced ? ANSWER_END_SILENCE : ANSWER_SILENCE;
+    const enum link_action silence = v->is_silenced_by_link ? ACTION_END_SILENCE : ACTION_SILENCE;
     kap_buf_addf(out, "<form method=\"post\">\n<input type=\"hidden\" name=\"seen\" value=\"%u.%u\">\n",
-                 v->answers.taken, v->answers.silenced);
-    if (v->with_incident)
+                 v->link_state.ack_hash, v->link_state.silence_count);
+    if (v->covers_incident)
         kap_buf_adds(
             out,
             "<p>An acknowledgement applies to all alerts of its incident, also to those that join it later.</p>\n");
     add_name(v, name, out);
-    if (first == ANSWER_SILENCE)
+    if (preferred == ACTION_SILENCE)
         add_button(silence, NULL, true, out);
-    if (v->by.n && kap_str_eq(v->by, name)) /* The button keeps its place, so a second tap hits no other one. */
+    if (v->ack_by.n && kap_str_eq(v->ack_by, name)) /* The button keeps its place, so a second tap hits no other one. */
         kap_buf_adds(out, "<button disabled>Acknowledged by you</button>\n");
     else
-        add_button(ANSWER_TAKE, v->by.n ? "Take over" : NULL, first != ANSWER_SILENCE, out);
-    if (v->by.n)
-        add_button(ANSWER_RELEASE, NULL, false, out);
-    if (first != ANSWER_SILENCE)
+        add_button(ACTION_ACKNOWLEDGE, v->ack_by.n ? "Take over" : NULL, preferred != ACTION_SILENCE, out);
+    if (v->ack_by.n)
+        add_button(ACTION_UNACKNOWLEDGE, NULL, false, out);
+    if (preferred != ACTION_SILENCE)
         add_button(silence, NULL, false, out);
     kap_buf_adds(out, "</form>\n");
 }
 
-void answer_page(const struct answer_view *v, enum answer_action first, struct kap_str name, const char *outcome,
-                 struct kap_buf *out)
+void action_page_write(const struct action_page *v, enum link_action preferred, struct kap_str name,
+                       const char *outcome, struct kap_buf *out)
 {
-    begin(out, v->id);
+    begin_page(out, v->id);
     if (outcome) {
         kap_buf_adds(out, "<p role=\"status\"><b>");
         kap_html_text(out, kap_str(outcome));
@@ -163,20 +163,20 @@ void answer_page(const struct answer_view *v, enum answer_action first, struct k
     kap_buf_adds(out, "</p>\n");
     add_state(v, out);
     if (v->state != KAP_ALERT_ENDED)
-        add_form(v, first, name, out);
+        add_form(v, preferred, name, out);
     kap_buf_adds(out, "<p><a href=\"../alerts/");
     kap_url_escape_part(out, v->topic);
     kap_buf_addc(out, '/');
     kap_url_escape_part(out, v->id);
     kap_buf_adds(out, "\">Open it on the console</a></p>\n");
-    end(out);
+    end_page(out);
 }
 
-void answer_page_ended(struct kap_buf *out)
+void action_page_write_expired(struct kap_buf *out)
 {
-    begin(out, KAP_STR("The link has ended"));
+    begin_page(out, KAP_STR("The link has ended"));
     kap_buf_adds(out,
                  "<h1>This link has ended</h1>\n<p>Links in notifications are valid for 7 days, and for an hour after "
                  "their alert is OK.</p>\n<p><a href=\"../\">All alerts</a></p>\n");
-    end(out);
+    end_page(out);
 }

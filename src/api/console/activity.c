@@ -12,20 +12,20 @@
 #include <strings.h>
 
 #define DAY_NS (24 * KAP_HOUR)
-#define NEW_NS (2 * KAP_MINUTE)   /* a task that has just started may wait for its first point */
-#define QUIET_NS (5 * KAP_MINUTE) /* data may stay away that long */
-#define NEVER_NS (7 * DAY_NS)     /* a rule that has not alerted for so long may be wrong */
-enum { USUAL = 100, FEW = 10 };   /* rows; so many alerts a week are not noise */
+#define STARTUP_GRACE_NS (2 * KAP_MINUTE) /* a task that has just started may wait for its first point */
+#define DATA_GAP_NS (5 * KAP_MINUTE)      /* data may stay away that long */
+#define NEVER_ALERTED_NS (7 * DAY_NS)     /* a rule that has not alerted for so long may be wrong */
+enum { DEFAULT_LIMIT = 100, FEW = 10 };   /* rows; so many alerts a week are not noise */
 
-enum trouble { NONE, STOPPED, FAILING, NO_DATA, NOISY, NEVER };
+enum trouble { TROUBLE_NONE, TROUBLE_STOPPED, TROUBLE_FAILING, TROUBLE_NO_DATA, TROUBLE_NOISY, TROUBLE_NEVER_ALERTED };
 
 struct row {
     struct kap_str id, error;
     enum kap_task_type type;
-    bool enabled, runs;
+    bool is_enabled, is_running;
     int64_t modified_ns, last_enabled_ns;
     struct kap_task_activity activity;
-    struct kap_task_cluster_facts known;
+    struct kap_task_cluster_facts cluster_facts;
     uint32_t days[KAP_HISTORY_DAYS]; /* today at the end */
     uint32_t alerts, ended, brief, messages;
     size_t open[KAP_LEVEL_CRITICAL + 1];
@@ -33,11 +33,11 @@ struct row {
 };
 
 struct listing {
-    const struct activity_known *known;
+    const struct cluster_activity *cluster;
     struct kap_arena *arena;
     struct kap_map *by_id;
     int64_t now_ns, started_ns; /* the second: of this member */
-    struct row **v;
+    struct row **rows;
     size_t n, cap;
 };
 
@@ -58,73 +58,75 @@ static void add_week(struct row *r, const struct activity_task *t, int64_t today
 }
 
 /* For how long nothing has come to a task that got data; 0: not for longer than it is used to. */
-static int64_t quiet_ns(const struct row *r, int64_t now_ns)
+static int64_t get_unusual_gap_ns(const struct row *r, int64_t now_ns)
 {
     const struct kap_task_activity *a = &r->activity;
     const int64_t ns = r->type == KAP_TASK_STREAM && a->latest_ns ? now_ns - a->latest_ns : 0;
-    return ns > KAP_MAX(QUIET_NS, 3 * a->pause_ns) ? ns : 0;
+    return ns > KAP_MAX(DATA_GAP_NS, 3 * a->pause_ns) ? ns : 0;
 }
 
 /* What is wrong, the worst first. */
-static enum trouble trouble_of(const struct row *r, int64_t now_ns, int64_t started_ns)
+static enum trouble diagnose_task(const struct row *r, int64_t now_ns, int64_t started_ns)
 {
     const int64_t enabled_ns = now_ns - r->last_enabled_ns;
-    const bool is_new = now_ns - KAP_MAX(r->last_enabled_ns, started_ns) < NEW_NS;
-    if (!r->enabled)
-        return NONE;
-    if (!r->runs)
-        return r->error.n || !is_new ? STOPPED : NONE;
+    const bool is_new = now_ns - KAP_MAX(r->last_enabled_ns, started_ns) < STARTUP_GRACE_NS;
+    if (!r->is_enabled)
+        return TROUBLE_NONE;
+    if (!r->is_running)
+        return r->error.n || !is_new ? TROUBLE_STOPPED : TROUBLE_NONE;
     if (r->activity.failing)
-        return FAILING;
-    if ((r->type == KAP_TASK_STREAM && r->activity.points == 0 && !is_new) || quiet_ns(r, now_ns))
-        return NO_DATA;
+        return TROUBLE_FAILING;
+    if ((r->type == KAP_TASK_STREAM && r->activity.points == 0 && !is_new) || get_unusual_gap_ns(r, now_ns))
+        return TROUBLE_NO_DATA;
     if (r->ended > FEW && r->brief > r->ended / 2)
-        return NOISY;
-    return r->activity.alert_nodes && r->known.alerts == 0 && enabled_ns > NEVER_NS ? NEVER : NONE;
+        return TROUBLE_NOISY;
+    return r->activity.alert_nodes && r->cluster_facts.alerts == 0 && enabled_ns > NEVER_ALERTED_NS
+               ? TROUBLE_NEVER_ALERTED
+               : TROUBLE_NONE;
 }
 
 /* A task without data may be sound, such as a rule on error logs while there are no errors. */
 static bool cannot_alert(const struct row *r)
 {
-    return r->trouble == STOPPED || r->trouble == FAILING;
+    return r->trouble == TROUBLE_STOPPED || r->trouble == TROUBLE_FAILING;
 }
 
 static void add_task(void *ctx, const struct kap_task_brief *b)
 {
     struct listing *l = ctx;
-    const struct activity_task *t = activity_known_of(l->known, b->id);
+    const struct activity_task *t = cluster_activity_find_task(l->cluster, b->id);
     struct row *r = KAP_ARENA_NEW(l->arena, struct row);
     *r = (struct row){ .id = kap_arena_str(l->arena, b->id),
                        .error = kap_arena_str(l->arena, kap_str(b->error)),
                        .type = b->type,
-                       .enabled = b->enabled,
-                       .runs = b->activity || (t && t->known.elsewhere),
+                       .is_enabled = b->enabled,
+                       .is_running = b->activity || (t && t->facts.runs_elsewhere),
                        .modified_ns = b->modified_ns,
                        .last_enabled_ns = b->last_enabled_ns };
     if (t) {
-        r->known = t->known;
+        r->cluster_facts = t->facts;
         add_week(r, t, l->now_ns / DAY_NS);
         r->messages = t->messages;
     }
-    if (r->known.last_ns < b->created_ns)
-        r->known.alerts = 0; /* of another task that had its name */
-    r->activity = b->activity ? *b->activity : r->known.activity;
+    if (r->cluster_facts.last_alert_ns < b->created_ns)
+        r->cluster_facts.alerts = 0; /* of another task that had its name */
+    r->activity = b->activity ? *b->activity : r->cluster_facts.activity;
     if (r->activity.failing)
         r->activity.failing = kap_arena_strdup(l->arena, r->activity.failing);
-    r->trouble = trouble_of(r, l->now_ns, l->started_ns);
-    KAP_GROW(l->v, l->cap, l->n + 1);
-    l->v[l->n++] = r;
+    r->trouble = diagnose_task(r, l->now_ns, l->started_ns);
+    KAP_GROW(l->rows, l->cap, l->n + 1);
+    l->rows[l->n++] = r;
     (void)kap_map_put(l->by_id, r->id, r);
 }
 
-static void count_open(const struct kap_api *api, const struct listing *l)
+static void count_open_alerts(const struct kap_api *api, const struct listing *l)
 {
     const struct kap_alert_query all = { .filter = KAP_STR("") };
     struct alert_selection s;
     if (alert_select(api, &all, l->arena, &s, NULL) != KAP_OK)
         return;
     for (size_t i = 0; i < s.n; i++) {
-        struct row *r = kap_map_get(l->by_id, s.items[i].a->task);
+        struct row *r = kap_map_get(l->by_id, s.items[i].alert->task);
         if (r)
             r->open[s.items[i].level]++;
     }
@@ -132,7 +134,7 @@ static void count_open(const struct kap_api *api, const struct listing *l)
 }
 
 /* By the messages that reached people. Alerts count among tasks that send none. */
-static int noisiest_first(const void *x, const void *y)
+static int compare_noisiest_first(const void *x, const void *y)
 {
     const struct row *a = *(struct row *const *)x, *b = *(struct row *const *)y;
     if (a->messages != b->messages)
@@ -143,7 +145,7 @@ static int noisiest_first(const void *x, const void *y)
 /* --- as JSON --- */
 
 /* "3 d", "5 h", "12 min" */
-static const char *span(int64_t ns, struct kap_arena *arena)
+static const char *format_duration(int64_t ns, struct kap_arena *arena)
 {
     if (ns >= 2 * DAY_NS)
         return kap_arena_printf(arena, "%lld d", (long long)(ns / DAY_NS));
@@ -152,19 +154,20 @@ static const char *span(int64_t ns, struct kap_arena *arena)
     return kap_arena_printf(arena, "%lld min", (long long)(ns / KAP_MINUTE));
 }
 
-static const char *say(const struct row *r, const struct listing *l)
+static const char *describe_trouble(const struct row *r, const struct listing *l)
 {
     switch (r->trouble) {
-    case STOPPED: return r->error.n ? r->error.p : "It is enabled, and no member runs it.";
-    case NO_DATA:
-        if (quiet_ns(r, l->now_ns) == 0)
+    case TROUBLE_STOPPED: return r->error.n ? r->error.p : "It is enabled, and no member runs it.";
+    case TROUBLE_NO_DATA:
+        if (get_unusual_gap_ns(r, l->now_ns) == 0)
             return "No matching point has arrived since it started.";
         return kap_arena_printf(l->arena, "No matching point has arrived for %s.",
-                                span(quiet_ns(r, l->now_ns), l->arena));
-    case NOISY:
+                                format_duration(get_unusual_gap_ns(r, l->now_ns), l->arena));
+    case TROUBLE_NOISY:
         return kap_arena_printf(l->arena, "%u alerts and %u messages in 7 d, %u alerts were over within 5 min.",
                                 r->alerts, r->messages, r->brief);
-    case NEVER: return kap_arena_printf(l->arena, "in %s", span(l->now_ns - r->last_enabled_ns, l->arena));
+    case TROUBLE_NEVER_ALERTED:
+        return kap_arena_printf(l->arena, "in %s", format_duration(l->now_ns - r->last_enabled_ns, l->arena));
     default: return ""; /* the node that fails has the reason */
     }
 }
@@ -175,7 +178,7 @@ static void write_trouble(struct kap_json *j, const struct row *r, const struct 
     kap_json_key(j, "trouble");
     kap_json_object(j);
     kap_json_member_str(j, "kind", kap_str(names[r->trouble]));
-    kap_json_member_str(j, "text", kap_str(say(r, l)));
+    kap_json_member_str(j, "text", kap_str(describe_trouble(r, l)));
     kap_json_member_bool(j, "cannot-alert", cannot_alert(r));
     kap_json_object_end(j);
 }
@@ -185,8 +188,8 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
     kap_json_object(j);
     kap_json_member_str(j, "id", r->id);
     kap_json_member_str(j, "type", kap_str(r->type == KAP_TASK_BATCH ? "batch" : "stream"));
-    kap_json_member_str(j, "status", kap_str(r->enabled ? "enabled" : "disabled"));
-    kap_json_member_bool(j, "executing", r->runs);
+    kap_json_member_str(j, "status", kap_str(r->is_enabled ? "enabled" : "disabled"));
+    kap_json_member_bool(j, "executing", r->is_running);
     if (r->error.n)
         kap_json_member_str(j, "error", r->error);
     kap_json_member_time(j, "modified", r->modified_ns);
@@ -210,8 +213,8 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
     kap_json_array_end(j);
     kap_json_object_end(j);
     kap_json_key(j, "activity");
-    if (r->runs)
-        kap_task_activity_json(&r->activity, &r->known, j);
+    if (r->is_running)
+        kap_task_activity_json(&r->activity, &r->cluster_facts, j);
     else
         kap_json_null(j);
     if (r->trouble)
@@ -220,23 +223,23 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
 }
 
 /* The first `look` that need a look; those that cannot alert before those that only may be wrong. */
-static void write_look(struct kap_json *j, const struct listing *l, size_t look)
+static void write_troubled_tasks(struct kap_json *j, const struct listing *l, size_t limit)
 {
-    size_t n = 0, blind = 0, shown = 0;
+    size_t n = 0, ncannot_alert = 0, shown = 0;
     for (size_t i = 0; i < l->n; i++) {
-        n += l->v[i]->trouble != NONE;
-        blind += cannot_alert(l->v[i]);
+        n += l->rows[i]->trouble != TROUBLE_NONE;
+        ncannot_alert += cannot_alert(l->rows[i]);
     }
-    kap_json_member_i64(j, "cannot-alert", (int64_t)blind);
+    kap_json_member_i64(j, "cannot-alert", (int64_t)ncannot_alert);
     kap_json_key(j, "look-at");
     kap_json_object(j);
     kap_json_member_i64(j, "total", (int64_t)n);
     kap_json_key(j, "tasks");
     kap_json_array(j);
-    for (int kind = STOPPED; kind <= NEVER; kind++)
-        for (size_t i = 0; i < l->n && shown < look; i++)
-            if ((int)l->v[i]->trouble == kind) {
-                write_row(j, l->v[i], l);
+    for (int kind = TROUBLE_STOPPED; kind <= TROUBLE_NEVER_ALERTED; kind++)
+        for (size_t i = 0; i < l->n && shown < limit; i++)
+            if ((int)l->rows[i]->trouble == kind) {
+                write_row(j, l->rows[i], l);
                 shown++;
             }
     kap_json_array_end(j);
@@ -249,52 +252,52 @@ static void write_page(struct kap_json *j, const struct listing *l, struct kap_s
     kap_json_key(j, "tasks");
     kap_json_array(j);
     for (size_t i = 0; i < l->n; i++) {
-        if (filter.n && !strcasestr(l->v[i]->id.p, filter.p))
+        if (filter.n && !strcasestr(l->rows[i]->id.p, filter.p))
             continue;
         if (found >= offset && found - offset < limit)
-            write_row(j, l->v[i], l);
+            write_row(j, l->rows[i], l);
         found++;
     }
     kap_json_array_end(j);
     kap_json_member_i64(j, "total", (int64_t)found);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_activity(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    size_t offset = 0, limit = USUAL, look = FEW;
+    size_t offset = 0, limit = DEFAULT_LIMIT, troubled_limit = FEW;
     struct kap_json j;
-    if (kap_request_is_inner(rq)) {
-        activity_known_write(api, kap_request_out(rq));
+    if (kap_request_is_from_member(rq)) {
+        cluster_activity_write_local(api, kap_request_out(rq));
         kap_reply_body(rq, 200, NULL);
         return;
     }
     if (!kap_query_page(rq, INT32_MAX, KAP_PAGE_ROWS, &offset, &limit) ||
-        !kap_query_count(rq, "look", KAP_PAGE_ROWS, &look))
+        !kap_query_count(rq, "look", KAP_PAGE_ROWS, &troubled_limit))
         return;
-    struct activity_known *known = activity_known_new(api, false);
-    struct listing l = { .known = known,
+    struct cluster_activity *cluster = cluster_activity_new(api, false);
+    struct listing l = { .cluster = cluster,
                          .arena = kap_request_arena(rq),
                          .by_id = kap_map_new(),
                          .now_ns = kap_clock_wall(api->clock),
                          .started_ns = api->started_ns };
     kap_tasks_each_brief(api->tasks, add_task, &l);
-    count_open(api, &l);
+    count_open_alerts(api, &l);
     if (l.n)
-        qsort(l.v, l.n, sizeof *l.v, noisiest_first);
+        qsort(l.rows, l.n, sizeof *l.rows, compare_noisiest_first);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     kap_json_member_i64(&j, "all", (int64_t)l.n);
-    write_look(&j, &l, look);
+    write_troubled_tasks(&j, &l, troubled_limit);
     write_page(&j, &l, kap_arena_str(l.arena, kap_request_query(rq, "filter")), offset, limit);
     kap_json_object_end(&j);
-    kap_free(l.v);
+    kap_free(l.rows);
     kap_map_free(l.by_id);
-    activity_known_free(known);
+    cluster_activity_free(cluster);
     kap_reply_body(rq, 200, NULL);
 }
 
 const struct kap_route kap_routes_activity[] = {
-    { "GET", "/activity", list, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "filter offset limit look" },
+    { "GET", "/activity", list_activity, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "filter offset limit look" },
     { 0 },
 };

@@ -24,47 +24,47 @@
 enum { NOTE_MAX = 4000 }; /* bytes */
 
 /* one of two who take it at the same moment is second */
-static kap_mutex taking = KAP_MUTEX("console/alert_take");
+static kap_mutex acknowledge_lock = KAP_MUTEX("console/alert_take");
 
 struct targets {
     const struct kap_api *api;
     struct kap_request *rq;
-    json_t *alerts;                /* as silences have them: an entry for each topic */
-    size_t n;                      /* alerts */
-    int64_t open_ns;               /* since when the latest of them is not OK */
-    struct kap_silence_alert like; /* has the flags of the entries */
-    int64_t expires_ns;            /* of the acknowledgement; 0: it does not expire */
+    json_t *entries;                      /* as silences have them: an entry for each topic */
+    size_t nalerts;                       /* alerts */
+    int64_t open_ns;                      /* since when the latest of them is not OK */
+    struct kap_silence_alert entry_flags; /* has the flags of the entries */
+    int64_t expires_ns;                   /* of the acknowledgement; 0: it does not expire */
     /* Called for each alert, if it is set. False: the alert does not count. */
-    bool (*act)(const struct targets *t, const struct kap_listed_alert *a);
+    bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
     struct kap_str by;
 };
 
 /* --- which alerts --- */
 
-static json_t *text(struct kap_str s)
+static json_t *make_json_string(struct kap_str s)
 {
     return json_stringn(s.p, s.n);
 }
 
 static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
-    if (t->act && !t->act(t, a))
+    if (t->send_command && !t->send_command(t, a))
         return;
-    if (t->act)
+    if (t->send_command)
         kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
-    kap_listed_alert_name(a, t->like, t->alerts);
+    kap_listed_alert_add_to_silence(a, t->entry_flags, t->entries);
     if (a->former_topic) { /* an acknowledgement that is released or replaced may name it */
         struct kap_listed_alert former = *a;
         former.topics[0] = a->former_topic;
         former.ntopics = 1;
-        kap_listed_alert_name(&former, t->like, t->alerts);
+        kap_listed_alert_add_to_silence(&former, t->entry_flags, t->entries);
     }
-    t->n++;
+    t->nalerts++;
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
 }
 
 /* What is given, by topic and ID. False: answered. */
-static bool add_named(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
+static bool add_named_alerts(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
 {
     const json_t *v;
     size_t i;
@@ -96,28 +96,28 @@ static bool add_named(struct targets *t, struct kap_listing *listing, const json
 }
 
 /* The alerts of a folded row, as a list with the same filter, state and level shows it. */
-static enum kap_status add_row(struct targets *t, struct alert_selection *s, const json_t *body, struct kap_str fold,
-                               struct kap_error *err)
+static enum kap_status add_row_alerts(struct targets *t, struct alert_selection *s, const json_t *body,
+                                      struct kap_str fold, struct kap_error *err)
 {
     const struct kap_str taken_by = kap_json_get_str(body, "taken-by");
     size_t n = 0;
     for (size_t i = 0; i < s->n; i++)
-        if (taken_by.n == 0 || kap_str_eq(s->items[i].by, taken_by))
+        if (taken_by.n == 0 || kap_str_eq(s->items[i].ack_by, taken_by))
             s->items[n++] = s->items[i];
     s->n = n;
-    t->like.covers_incident = alert_is_incident(fold) || kap_json_get_str(body, "incident").n;
-    if (t->like.covers_incident)
-        KAP_TRY(alert_incident_only(s, fold, err));
+    t->entry_flags.covers_incident = alert_is_incident_id(fold) || kap_json_get_str(body, "incident").n;
+    if (t->entry_flags.covers_incident)
+        KAP_TRY(alert_keep_incident(s, fold, err));
     else
-        KAP_TRY(alert_fold_row(fold, s->items, &s->n, s->arena, err));
+        KAP_TRY(alert_fold_keep_row(fold, s->items, &s->n, s->arena, err));
     alert_unlock_incidents(s); /* commands take the lock of the alerts, which comes first */
     for (size_t i = 0; i < s->n; i++)
-        if (!s->items[i].a->ended_ns)
-            add_target(t, s->items[i].a);
+        if (!s->items[i].alert->ended_ns)
+            add_target(t, s->items[i].alert);
     return KAP_OK;
 }
 
-static bool end(const struct targets *t, const struct kap_listed_alert *a)
+static bool send_end_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
@@ -130,7 +130,7 @@ static void count_step(void *ctx, const struct kap_next_step *s)
     *(size_t *)ctx += s->step > 0;
 }
 
-static bool escalate(const struct targets *t, const struct kap_listed_alert *a)
+static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     bool has_steps = false;
     for (size_t i = 0; i < a->nescalations; i++) {
@@ -162,17 +162,17 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         return false;
     }
     bool good = true;
-    if (fold.n && add_row(t, &s, body, fold, &err) != KAP_OK) {
+    if (fold.n && add_row_alerts(t, &s, body, fold, &err) != KAP_OK) {
         kap_reply_failure(t->rq, err.status, &err);
         good = false;
     } else if (!fold.n) {
-        good = add_named(t, s.listing, json_object_get(body, "alerts"), must_be_open);
+        good = add_named_alerts(t, s.listing, json_object_get(body, "alerts"), must_be_open);
     }
     alert_select_done(&s);
-    if (good && t->n == 0 && must_be_open) {
+    if (good && t->nalerts == 0 && must_be_open) {
         kap_reply_error(t->rq, 404,
-                        t->act == escalate ? "none of these alerts has a further step"
-                                           : "none of these alerts is open");
+                        t->send_command == send_escalate_command ? "none of these alerts has a further step"
+                                                                 : "none of these alerts is open");
         good = false;
     }
     return good;
@@ -183,22 +183,22 @@ static void find_acknowledgement(const struct targets *t, const json_t *entry,
                                  void *ctx)
 {
     const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
-    struct kap_alert_timestamps marks;
-    (void)kap_topics_alert_timestamps(t->api->topics, row, &marks);
-    (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &marks,
-                             kap_clock_wall(t->api->clock), fn, ctx);
+    struct kap_alert_timestamps timestamps;
+    (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
+    (void)kap_silences_find_ack(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &timestamps,
+                                kap_clock_wall(t->api->clock), fn, ctx);
 }
 
 /* Another user was faster. */
-struct rival {
+struct conflict_search {
     struct kap_request *rq;
     struct kap_str by; /* who asks */
     bool found;
 };
 
-static void note_rival(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+static void report_conflict(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    struct rival *r = ctx;
+    struct conflict_search *r = ctx;
     if (r->found || kap_str_eq(s->author, r->by))
         return;
     r->found = true;
@@ -206,26 +206,26 @@ static void note_rival(void *ctx, const struct kap_silence *s, const struct kap_
 }
 
 /* False: answered. */
-static bool are_free(const struct targets *t, struct kap_str by)
+static bool check_no_conflict(const struct targets *t, struct kap_str by)
 {
-    struct rival r = { .rq = t->rq, .by = by };
+    struct conflict_search r = { .rq = t->rq, .by = by };
     json_t *v;
     size_t i;
-    json_array_foreach(t->alerts, i, v)
+    json_array_foreach(t->entries, i, v)
     {
-        find_acknowledgement(t, v, note_rival, &r);
+        find_acknowledgement(t, v, report_conflict, &r);
     }
     return !r.found;
 }
 
 /* --- letting go --- */
 
-struct release {
+struct removal {
     struct kap_map *alerts; /* "topic\nevent" */
     json_t *changed;        /* silences with what is left of them */
 };
 
-static struct kap_str key_of(struct kap_buf *b, struct kap_str topic, struct kap_str event)
+static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct kap_str event)
 {
     kap_buf_reset(b);
     kap_buf_add(b, topic);
@@ -234,27 +234,28 @@ static struct kap_str key_of(struct kap_buf *b, struct kap_str topic, struct kap
     return kap_buf_str(b);
 }
 
-static void take_out(void *ctx, const struct kap_silence *s)
+static void collect_changed_silence(void *ctx, const struct kap_silence *s)
 {
-    struct release *r = ctx;
+    struct removal *r = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     struct kap_json_tree tree;
     struct kap_json j;
-    size_t gone = 0;
-    for (size_t i = 0; i < s->nalerts && s->is_on_it; i++)
-        gone += kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
-    if (gone == 0)
+    size_t nremoved = 0;
+    for (size_t i = 0; i < s->nalerts && s->is_acknowledgement; i++)
+        nremoved += kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
+    if (nremoved == 0)
         return;
     kap_json_tree_init(&j, &tree);
     kap_silence_json(s, &j);
     json_t *silence = kap_json_tree_done(&j), *alerts = json_object_get(silence, "alerts");
     for (size_t i = s->nalerts; i-- > 0;)
-        if (kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)))
+        if (kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)))
             json_array_remove(alerts, i);
     json_array_append_new(r->changed, silence);
 }
 
-static enum kap_status put(const struct kap_api *api, const json_t *json, struct kap_json *shown, struct kap_error *err)
+static enum kap_status store_silence(const struct kap_api *api, const json_t *json, struct kap_json *shown,
+                                     struct kap_error *err)
 {
     struct kap_silence s;
     const int64_t now_ns = kap_clock_wall(api->clock);
@@ -265,24 +266,24 @@ static enum kap_status put(const struct kap_api *api, const json_t *json, struct
 }
 
 /* The alerts are not taken any more. */
-static enum kap_status release(const struct targets *t, struct kap_error *err)
+static enum kap_status remove_acknowledgements(const struct targets *t, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    struct release r = { .alerts = kap_map_new(), .changed = json_array() };
+    struct removal r = { .alerts = kap_map_new(), .changed = json_array() };
     enum kap_status st = KAP_OK;
     json_t *v;
     size_t i;
-    json_array_foreach(t->alerts, i, v)
+    json_array_foreach(t->entries, i, v)
     {
-        (void)kap_map_put(r.alerts, key_of(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
+        (void)kap_map_put(r.alerts, make_key(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
     }
-    kap_silences_each(kap_stored_silences_registry(t->api->silences), take_out, &r);
+    kap_silences_each(kap_stored_silences_registry(t->api->silences), collect_changed_silence, &r);
     json_array_foreach(r.changed, i, v)
     {
         if (st != KAP_OK)
             break;
         st = json_array_size(json_object_get(v, "alerts"))
-                 ? put(t->api, v, NULL, err)
+                 ? store_silence(t->api, v, NULL, err)
                  : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
         if (st == KAP_ENOTFOUND) /* another request was faster */
             st = KAP_OK;
@@ -305,7 +306,7 @@ static json_t *read_body(struct kap_request *rq)
     if (json)
         kap_buf_adds(&problem, "an object is wanted");
     else
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
     json_decref(json);
     kap_reply_error(rq, 400, "invalid json: %s", problem.p);
     return NULL;
@@ -326,7 +327,7 @@ static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str
 }
 
 /* Who asks again, as the answer was lost or another member answers by now, has the same silence, not a second one. */
-static void name_it(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
+static void derive_silence_id(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     unsigned char digest[EVP_MAX_MD_SIZE];
@@ -349,65 +350,66 @@ static void name_it(const struct targets *t, struct kap_str by, const json_t *al
     kap_uuid_random(&r, ret);
 }
 
-struct since {
+struct ack_time_search {
     struct kap_str by;
     int64_t time_ns; /* 0: they are not on it */
 };
 
-static void note_since(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+static void note_ack_time(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    struct since *since = ctx;
-    if (kap_str_eq(s->author, since->by))
-        since->time_ns = s->created_ns;
+    struct ack_time_search *search = ctx;
+    if (kap_str_eq(s->author, search->by))
+        search->time_ns = s->created_ns;
 }
 
 /* A user who adds a note keeps the time when the alert was taken. */
-static int64_t since_when(const struct targets *t, struct kap_str by, const json_t *alerts)
+static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
     const json_t *first = json_array_get(alerts, 0);
     const int64_t now_ns = kap_clock_wall(t->api->clock);
-    struct since since = { .by = by };
-    find_acknowledgement(t, first, note_since, &since);
-    return since.time_ns ? since.time_ns : now_ns;
+    struct ack_time_search search = { .by = by };
+    find_acknowledgement(t, first, note_ack_time, &search);
+    return search.time_ns ? search.time_ns : now_ns;
 }
 
-static json_t *silence_of(const struct targets *t, struct kap_str by, struct kap_str note, size_t from, size_t to)
+static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, struct kap_str note, size_t from,
+                                    size_t to)
 {
-    json_t *silence = json_object(), *some = json_array();
+    json_t *silence = json_object(), *entries = json_array();
     KAP_AUTO_BUF struct kap_buf created = { 0 };
     kap_uuid id;
     for (size_t i = from; i < to; i++)
-        json_array_append(some, json_array_get(t->alerts, i));
-    name_it(t, by, some, id);
-    kap_time_rfc3339nano(&created, since_when(t, by, some));
+        json_array_append(entries, json_array_get(t->entries, i));
+    derive_silence_id(t, by, entries, id);
+    kap_time_rfc3339nano(&created, get_ack_time(t, by, entries));
     json_object_set_new(silence, "id", json_string(id));
-    json_object_set_new(silence, "created", text(kap_buf_str(&created)));
+    json_object_set_new(silence, "created", make_json_string(kap_buf_str(&created)));
     json_object_set_new(silence, "kind", json_string("on-it"));
     json_object_set_new(silence, "until", json_string("ok"));
-    json_object_set_new(silence, "author", text(by));
-    json_object_set_new(silence, "comment", text(note));
-    json_object_set_new(silence, "alerts", some);
+    json_object_set_new(silence, "author", make_json_string(by));
+    json_object_set_new(silence, "comment", make_json_string(note));
+    json_object_set_new(silence, "alerts", entries);
     if (t->expires_ns) {
         KAP_AUTO_BUF struct kap_buf expires = { 0 };
         kap_time_rfc3339nano(&expires, t->expires_ns);
-        json_object_set_new(silence, "expires", text(kap_buf_str(&expires)));
+        json_object_set_new(silence, "expires", make_json_string(kap_buf_str(&expires)));
     }
     return silence;
 }
 
-static enum kap_status take_all(const struct targets *t, struct kap_str by, struct kap_str note, struct kap_json *j,
-                                struct kap_error *err)
+static enum kap_status acknowledge_targets(const struct targets *t, struct kap_str by, struct kap_str note,
+                                           struct kap_json *j, struct kap_error *err)
 {
-    const size_t n = json_array_size(t->alerts);
+    const size_t n = json_array_size(t->entries);
     json_t *silences = json_array(), *v;
     size_t i;
     for (size_t from = 0; from < n; from += KAP_SILENCE_ALERTS)
-        json_array_append_new(silences, silence_of(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS)));
-    enum kap_status st = release(t, err);
+        json_array_append_new(silences, make_acknowledgement(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS)));
+    enum kap_status st = remove_acknowledgements(t, err);
     json_array_foreach(silences, i, v)
     {
         if (st == KAP_OK)
-            st = put(t->api, v, j, err);
+            st = store_silence(t->api, v, j, err);
     }
     json_decref(silences);
     return st;
@@ -418,13 +420,13 @@ static void skip_contact(void *ctx, struct kap_str contact)
 }
 
 /* The person to whom the alerts are handed over, else the user who takes them. False: answered. */
-static bool read_taker(struct targets *t, const json_t *body, struct kap_str *ret)
+static bool read_assignee(struct targets *t, const json_t *body, struct kap_str *ret)
 {
     *ret = kap_str_trim(kap_json_get_str(body, "to"));
-    t->like.notifies = ret->n > 0;
+    t->entry_flags.notifies = ret->n > 0;
     if (ret->n == 0)
         return read_name(t->rq, body, ret);
-    if (t->api->oncall && kap_oncall_contacts(t->api->oncall, *ret, skip_contact, NULL))
+    if (t->api->oncall && kap_oncall_each_contact(t->api->oncall, *ret, skip_contact, NULL))
         return true;
     kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));
     return false;
@@ -443,15 +445,15 @@ static bool read_expiry(struct targets *t, const json_t *body)
     return false;
 }
 
-static void take(void *ctx, struct kap_request *rq)
+static void handle_acknowledge(void *ctx, struct kap_request *rq)
 {
-    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
     json_t *body = read_body(rq);
     struct kap_str by, note;
     struct kap_error err;
-    kap_lock(&taking);
-    if (body && read_taker(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
-        (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
+    kap_lock(&acknowledge_lock);
+    if (body && read_assignee(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
+        (!json_is_true(json_object_get(body, "if-free")) || check_no_conflict(&t, by))) {
         note = kap_json_get_str(body, "note");
         KAP_AUTO_BUF struct kap_buf shown = { 0 };
         struct kap_json j;
@@ -461,117 +463,117 @@ static void take(void *ctx, struct kap_request *rq)
         kap_json_array(&j);
         if (note.n > NOTE_MAX) {
             kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
-        } else if (take_all(&t, by, note, &j, &err) != KAP_OK) {
+        } else if (acknowledge_targets(&t, by, note, &j, &err) != KAP_OK) {
             kap_reply_failure(rq, err.status, &err);
         } else {
             kap_json_array_end(&j);
-            kap_json_member_u64(&j, "alerts", t.n);
+            kap_json_member_u64(&j, "alerts", t.nalerts);
             kap_json_object_end(&j);
             kap_buf_add(kap_request_out(rq), kap_buf_str(&shown));
             kap_reply_body(rq, 200, NULL);
         }
     }
-    kap_unlock(&taking);
+    kap_unlock(&acknowledge_lock);
     json_decref(body);
-    json_decref(t.alerts);
+    json_decref(t.entries);
 }
 
-static void let_go(void *ctx, struct kap_request *rq)
+static void handle_unacknowledge(void *ctx, struct kap_request *rq)
 {
-    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
     json_t *body = read_body(rq);
     struct kap_error err;
     if (body && find_targets(&t, body, false)) {
-        if (release(&t, &err) == KAP_OK)
+        if (remove_acknowledgements(&t, &err) == KAP_OK)
             kap_reply(rq, 204);
         else
             kap_reply_failure(rq, err.status, &err);
     }
     json_decref(body);
-    json_decref(t.alerts);
+    json_decref(t.entries);
 }
 
-static void command(struct targets t)
+static void run_command(struct targets t)
 {
     json_t *body = read_body(t.rq);
-    t.alerts = json_array();
+    t.entries = json_array();
     t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
     if (body && find_targets(&t, body, true)) {
         const bool is_done = kap_alerts_await_commands(t.api->alerts);
         struct kap_json j;
         kap_reply_json(t.rq, &j);
         kap_json_object(&j);
-        kap_json_member_u64(&j, "alerts", t.n);
+        kap_json_member_u64(&j, "alerts", t.nalerts);
         kap_json_object_end(&j);
         kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
     }
     json_decref(body);
-    json_decref(t.alerts);
+    json_decref(t.entries);
 }
 
 static void end_alerts(void *ctx, struct kap_request *rq)
 {
-    command((struct targets){ .api = ctx, .rq = rq, .act = end });
+    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_end_command });
 }
 
 static void escalate_alerts(void *ctx, struct kap_request *rq)
 {
-    command((struct targets){ .api = ctx, .rq = rq, .act = escalate });
+    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
 }
 
 /* --- the alert of a link --- */
 
-static void add_member(void *ctx, const struct kap_listed_alert *a)
+static void add_incident_alert(void *ctx, const struct kap_listed_alert *a)
 {
     add_target(ctx, a);
 }
 
-static enum kap_status find_one(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
+static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct alert_selection s;
     KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
     const struct kap_listed_alert *a = kap_listing_find(s.listing, which.topic, which.id);
-    t->like.covers_incident = which.with_incident;
-    if (a && which.with_incident)
-        alert_each_of_incident(&s, a, add_member, t);
+    t->entry_flags.covers_incident = which.covers_incident;
+    if (a && which.covers_incident)
+        alert_each_of_incident(&s, a, add_incident_alert, t);
     else if (a && !a->ended_ns)
         add_target(t, a);
     alert_select_done(&s);
-    return t->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
+    return t->nalerts ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
 }
 
-enum kap_status kap_alert_take(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
-                               struct kap_str note, struct kap_error *err)
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
+                                      struct kap_str note, struct kap_error *err)
 {
-    struct targets t = { .api = api, .alerts = json_array() };
-    kap_lock(&taking);
-    enum kap_status st = find_one(&t, which, err);
+    struct targets t = { .api = api, .entries = json_array() };
+    kap_lock(&acknowledge_lock);
+    enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
-        st = take_all(&t, by, note, NULL, err);
-    kap_unlock(&taking);
-    json_decref(t.alerts);
+        st = acknowledge_targets(&t, by, note, NULL, err);
+    kap_unlock(&acknowledge_lock);
+    json_decref(t.entries);
     return st;
 }
 
-enum kap_status kap_alert_release(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
 {
-    struct targets t = { .api = api, .alerts = json_array() };
-    enum kap_status st = find_one(&t, which, err);
+    struct targets t = { .api = api, .entries = json_array() };
+    enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
-        st = release(&t, err);
-    json_decref(t.alerts);
+        st = remove_acknowledgements(&t, err);
+    json_decref(t.entries);
     return st;
 }
 
-const struct kap_route kap_routes_alert_take[] = {
-    { "POST", "/alerts/take", take, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+const struct kap_route kap_routes_alert_acknowledge[] = {
+    { "POST", "/alerts/take", handle_acknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
       "alerts incident fold filter state level taken-by by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
-    { "POST", "/alerts/release", let_go, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+    { "POST", "/alerts/release", handle_unacknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
       "alerts incident fold filter state level taken-by" },
     { 0 },
 };

@@ -6,12 +6,13 @@
 
 struct kap_alert_choice {
     struct kap_str topic, id;
-    bool with_incident; /* the other open alerts of its incident too */
+    bool covers_incident; /* the other open alerts of its incident too */
 };
 
 /* KAP_ENOTFOUND: the alert is not open. */
-enum kap_status kap_alert_take(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
-                               struct kap_str note, struct kap_error *err);
-enum kap_status kap_alert_release(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err);
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
+                                      struct kap_str note, struct kap_error *err);
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
+                                        struct kap_error *err);
 
 #endif

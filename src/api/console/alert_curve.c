@@ -7,12 +7,12 @@
 #include "history/history.h"
 
 /* Before this the board does not know all. */
-static int64_t known_ns(const struct alert_curve *c)
+static int64_t get_listed_since_ns(const struct alert_curve *c)
 {
     return c->now_ns - KAP_LISTED_ENDED_S * KAP_S;
 }
 
-static size_t point_of(const struct alert_curve *c, int64_t time_ns)
+static size_t get_point_index(const struct alert_curve *c, int64_t time_ns)
 {
     if (time_ns <= c->from_ns)
         return 0;
@@ -20,41 +20,41 @@ static size_t point_of(const struct alert_curve *c, int64_t time_ns)
     return (size_t)KAP_MIN(i, (int64_t)ALERT_CURVE_POINTS);
 }
 
-static void add(struct alert_curve *c, const struct kap_listed_alert *a, int64_t ended_ns)
+static void count_alert(struct alert_curve *c, const struct kap_listed_alert *a, int64_t ended_ns)
 {
-    if (!alert_is_there(&c->place, a))
+    if (!alert_fold_key_matches(&c->key, a))
         return;
-    c->changes[point_of(c, a->open_ns)]++;
+    c->changes[get_point_index(c, a->open_ns)]++;
     if (ended_ns)
-        c->changes[point_of(c, ended_ns)]--;
+        c->changes[get_point_index(c, ended_ns)]--;
 }
 
-static void add_alert(void *ctx, const struct kap_listed_alert *a)
+static void count_current_alert(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_curve *c = ctx;
-    if (!a->ended_ns || a->ended_ns >= known_ns(c))
-        add(c, a, a->ended_ns);
+    if (!a->ended_ns || a->ended_ns >= get_listed_since_ns(c))
+        count_alert(c, a, a->ended_ns);
 }
 
-static bool add_past(void *ctx, const struct kap_recorded_change *change)
+static bool count_past_alert(void *ctx, const struct kap_recorded_change *change)
 {
     struct alert_curve *c = ctx;
     const struct kap_listed_alert *a = &change->alert;
-    if (a->level == KAP_LEVEL_OK && a->time_ns < known_ns(c))
-        add(c, a, a->time_ns);
+    if (a->level == KAP_LEVEL_OK && a->time_ns < get_listed_since_ns(c))
+        count_alert(c, a, a->time_ns);
     return true;
 }
 
 /* From well before it began: what was usual is to be seen, too. */
-bool alert_curve_count(struct alert_curve *c, const struct alert_selection *s, struct kap_str key)
+bool alert_curve_begin(struct alert_curve *c, const struct alert_selection *s, struct kap_str key)
 {
     *c = (struct alert_curve){ .now_ns = s->now_ns };
-    if (!alert_fold_place(key, s->arena, &c->place))
+    if (!alert_fold_parse_key(key, s->arena, &c->key))
         return false;
-    const int64_t age_ns = KAP_MIN(KAP_MAX(s->now_ns / KAP_S - c->place.began_s, 0), INT64_MAX / KAP_S / 4) * KAP_S;
+    const int64_t age_ns = KAP_MIN(KAP_MAX(s->now_ns / KAP_S - c->key.began_s, 0), INT64_MAX / KAP_S / 4) * KAP_S;
     c->step_ns = KAP_MAX(age_ns / 2 * 5, 10 * KAP_MINUTE) / (ALERT_CURVE_POINTS - 1);
     c->from_ns = s->now_ns - c->step_ns * (ALERT_CURVE_POINTS - 1);
-    kap_listing_each(s->listing, add_alert, c);
+    kap_listing_each(s->listing, count_current_alert, c);
     return true;
 }
 
@@ -64,11 +64,11 @@ void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct 
                                          .to_ns = INT64_MAX,
                                          .event = KAP_STR(""),
                                          .topic = KAP_STR(""),
-                                         .task = c->place.task,
+                                         .task = c->key.task,
                                          .handler = KAP_STR("") };
     int64_t open = 0;
-    if (c->from_ns < known_ns(c))
-        kap_history_read(api->history, &q, c, add_past, NULL);
+    if (c->from_ns < get_listed_since_ns(c))
+        kap_history_read(api->history, &q, c, count_past_alert, NULL);
     kap_json_key(j, "open");
     kap_json_object(j);
     kap_json_member_time(j, "from", c->from_ns);

@@ -9,14 +9,14 @@
 enum { ALERT_CURVE_POINTS = 121 };
 
 struct alert_curve {
-    struct alert_place place;
+    struct alert_fold_key key;
     int64_t now_ns, from_ns, step_ns;
     int64_t changes[ALERT_CURVE_POINTS +
                     1]; /* of the number from one point to the next; the last one has what comes later */
 };
 
 /* While the board is locked. False: the key is none. */
-bool alert_curve_count(struct alert_curve *c, const struct alert_selection *s, struct kap_str key);
+bool alert_curve_begin(struct alert_curve *c, const struct alert_selection *s, struct kap_str key);
 /* Once it is not, as the history may be long: the member "open" of an answer. */
 void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct kap_json *j);
 

@@ -33,7 +33,7 @@ static void list_events(void *ctx, struct kap_request *rq)
 /* --- one --- */
 
 /* What the topic knows of an alert that is no longer listed. */
-static struct kap_listed_alert from_event(const struct kap_event *ev)
+static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev)
 {
     return (struct kap_listed_alert){ .task = ev->task,
                                       .node = ev->node,
@@ -59,25 +59,25 @@ static struct kap_listed_alert from_event(const struct kap_event *ev)
 static void show_event(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    struct kap_str raw = kap_raw_tail(rq);
-    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_str raw = kap_path_get_raw_tail(rq);
+    const struct kap_str topic = kap_path_cut_segment(rq, &raw, NULL), id = kap_path_unescape(rq, raw);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_event *ev;
-    if (!kap_topics_pack(api->topics, topic, id, &packed) ||
-        kap_event_decode(kap_buf_str(&packed), &ev, NULL) != KAP_OK) {
+    if (!kap_topics_get_encoded_event(api->topics, topic, id, &encoded) ||
+        kap_event_decode(kap_buf_str(&encoded), &ev, NULL) != KAP_OK) {
         kap_reply_error(rq, 404, "unknown event \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id), KAP_STR_ARG(topic));
         return;
     }
     struct alert_selection s;
     struct kap_error err;
     if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) == KAP_OK) {
-        const struct kap_listed_alert known = from_event(ev);
+        const struct kap_listed_alert unlisted = make_alert_from_event(ev);
         const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
-        const struct kap_str details = kap_event_details(ev, kap_request_arena(rq));
-        struct alert_item it = alert_item_of(&s, a ? a : &known);
+        const struct kap_str details = kap_event_get_details(ev, kap_request_arena(rq));
+        struct alert_item it = alert_make_item(&s, a ? a : &unlisted);
         struct kap_json j;
         kap_reply_json(rq, &j);
-        alert_row_json(&s, &(struct alert_row){ .items = &it, .n = 1 }, &details, &j);
+        alert_write_row(&s, &(struct alert_row){ .items = &it, .n = 1 }, &details, &j);
         alert_select_done(&s);
         kap_reply_body(rq, 200, NULL);
     } else {

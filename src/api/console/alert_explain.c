@@ -10,7 +10,7 @@
 #include "api/console/routes.h"
 #include "config/definitions/silences.h"
 
-struct answer {
+struct response {
     const struct kap_api *api;
     const struct kap_listed_alert *alert;
     const struct kap_sym *topic; /* the one whose handlers are shown */
@@ -21,7 +21,7 @@ struct answer {
 static void add_silence(void *ctx, const struct kap_silence *s)
 {
     struct kap_buf *text = ctx;
-    kap_buf_addf(text, "%s%s %.*s", text->n ? ", " : "", s->is_on_it ? "acknowledgement" : "silence",
+    kap_buf_addf(text, "%s%s %.*s", text->n ? ", " : "", s->is_acknowledgement ? "acknowledgement" : "silence",
                  KAP_STR_ARG(s->id));
     if (s->author.n)
         kap_buf_addf(text, " of %.*s", KAP_STR_ARG(s->author));
@@ -29,17 +29,17 @@ static void add_silence(void *ctx, const struct kap_silence *s)
         kap_buf_addf(text, " (%.*s)", KAP_STR_ARG(s->comment));
 }
 
-void kap_alert_why_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
-                            struct kap_buf *ret)
+void kap_alert_explain_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
+                                struct kap_buf *ret)
 {
     for (size_t i = 0; api->silences && i < a->ntopics; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
-        kap_silences_holding(kap_stored_silences_registry(api->silences), &ev, a->marks.began_ns ? &a->marks : NULL,
-                             wall_ns, add_silence, ret);
+        kap_silences_each_matching(kap_stored_silences_registry(api->silences), &ev,
+                                   a->timestamps.began_ns ? &a->timestamps : NULL, wall_ns, add_silence, ret);
     }
 }
 
-static const struct kap_listed_result *reported_of(const struct answer *a, struct kap_str handler)
+static const struct kap_listed_result *find_result(const struct response *a, struct kap_str handler)
 {
     for (size_t i = 0; i < a->alert->nresults; i++)
         if (a->alert->results[i].topic == a->topic && kap_str_eq(kap_sym_str(a->alert->results[i].handler), handler))
@@ -65,8 +65,8 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         kap_buf_adds(ret, reasons[r->reason]);
 }
 
-void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const struct kap_topic_receiver *r,
-                            const struct kap_alert_notified *notified, struct kap_str silences)
+void kap_alert_explain_receiver(struct kap_json *j, struct kap_str topic, const struct kap_topic_receiver *r,
+                                const struct kap_alert_notified *notified, struct kap_str silences)
 {
     KAP_AUTO_BUF struct kap_buf reason = { 0 };
     kap_json_object(j);
@@ -83,26 +83,26 @@ void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const stru
     kap_json_object_end(j);
 }
 
-static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
+static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     static const char *const results[] = {
         [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "refused"
     };
-    struct answer *a = ctx;
-    const struct kap_listed_result *told = reported_of(a, r->id);
+    struct response *a = ctx;
+    const struct kap_listed_result *result = find_result(a, r->id);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
-    if (told)
-        kap_time_rfc3339nano(&time, told->time_ns);
-    const struct kap_alert_notified notified = { kap_str(told ? results[told->result] : ""), kap_buf_str(&time) };
-    kap_alert_why_receiver(&a->j, kap_sym_str(a->topic), r, told ? &notified : NULL, kap_buf_str(a->silences));
+    if (result)
+        kap_time_rfc3339nano(&time, result->time_ns);
+    const struct kap_alert_notified notified = { kap_str(result ? results[result->result] : ""), kap_buf_str(&time) };
+    kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), r, result ? &notified : NULL, kap_buf_str(a->silences));
 }
 
-static void show(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
-                 int64_t now_ns)
+static void reply_explanation(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
+                              int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
-    struct answer a = { .api = api, .alert = alert, .silences = &silences };
-    kap_alert_why_silences(api, alert, now_ns, &silences);
+    struct response a = { .api = api, .alert = alert, .silences = &silences };
+    kap_alert_explain_silences(api, alert, now_ns, &silences);
     kap_reply_json(rq, &a.j);
     kap_json_object(&a.j);
     kap_json_member_str(&a.j, "id", alert->id);
@@ -114,25 +114,25 @@ static void show(struct kap_request *rq, const struct kap_api *api, const struct
     kap_json_array(&a.j);
     for (size_t i = 0; i < alert->ntopics; i++) {
         a.topic = alert->topics[i];
-        kap_topics_each_receiver(api->topics, kap_sym_str(a.topic), alert->id, show_receiver, &a);
+        kap_topics_each_receiver(api->topics, kap_sym_str(a.topic), alert->id, write_receiver, &a);
     }
     kap_json_array_end(&a.j);
     kap_json_object_end(&a.j);
     kap_reply_body(rq, 200, NULL);
 }
 
-static void why(void *ctx, struct kap_request *rq)
+static void explain_alert(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    struct kap_str raw = kap_raw_tail(rq);
-    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
+    struct kap_str raw = kap_path_get_raw_tail(rq);
+    const struct kap_str topic = kap_path_cut_segment(rq, &raw, NULL), id = kap_path_unescape(rq, raw);
     const struct kap_str at = kap_request_query(rq, "at");
     struct alert_selection s;
     struct kap_error err;
     int64_t at_ns;
     if (at.n) {
         if (kap_time_parse_rfc3339(at, &at_ns, &err) == KAP_OK)
-            kap_alert_why_past(api, rq, topic, id, at_ns);
+            kap_alert_explain_past(api, rq, topic, id, at_ns);
         else
             kap_reply_error(rq, 400, "at: %s", err.msg);
         return;
@@ -143,7 +143,7 @@ static void why(void *ctx, struct kap_request *rq)
     }
     const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
     if (a)
-        show(rq, api, a, s.now_ns);
+        reply_explanation(rq, api, a, s.now_ns);
     else
         kap_reply_error(rq, 404,
                         "no alert \"%.*s\" in topic \"%.*s\" is open or ended within the last hour: "
@@ -152,7 +152,7 @@ static void why(void *ctx, struct kap_request *rq)
     alert_select_done(&s);
 }
 
-const struct kap_route kap_routes_alert_why[] = {
-    { "GET", "/alerts/why/", why, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "at limit" },
+const struct kap_route kap_routes_alert_explain[] = {
+    { "GET", "/alerts/why/", explain_alert, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "at limit" },
     { 0 },
 };

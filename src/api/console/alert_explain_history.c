@@ -10,12 +10,12 @@
 #include "history/history.h"
 
 enum { NOTIFICATIONS_MAX = 1000 };
-#define CLOCKS_NS KAP_MINUTE /* by which the clocks of members may differ */
+#define CLOCK_SKEW_NS KAP_MINUTE /* by which the clocks of members may differ */
 
-struct past {
+struct past_state {
     int64_t at_ns; /* the time asked for */
     struct kap_arena *arena;
-    bool found, silenced;
+    bool is_found, was_muted;
     struct kap_listed_alert alert; /* as it was, in the arena */
     int64_t since_ns;              /* wall clock: when it reached this level */
     int64_t next_ns;               /* time of the data that changed the level again */
@@ -27,14 +27,14 @@ struct past {
 
 static bool find_state(void *ctx, const struct kap_recorded_change *c)
 {
-    struct past *p = ctx;
+    struct past_state *p = ctx;
     const struct kap_listed_alert *a = &c->alert;
     if (c->at_ns > p->at_ns) {
         p->next_ns = a->time_ns;
         return true;
     }
-    p->found = true;
-    p->silenced = c->silenced;
+    p->is_found = true;
+    p->was_muted = c->silenced;
     p->since_ns = c->at_ns;
     p->alert = (struct kap_listed_alert){
         .task = kap_arena_str(p->arena, a->task),
@@ -56,7 +56,7 @@ static bool find_state(void *ctx, const struct kap_recorded_change *c)
 
 static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
 {
-    struct past *p = ctx;
+    struct past_state *p = ctx;
     if (d->level != p->alert.level || d->time_ns < p->alert.time_ns || d->time_ns >= p->next_ns ||
         p->n == NOTIFICATIONS_MAX)
         return true;
@@ -72,15 +72,15 @@ static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
-static json_t *notifications_of(const struct kap_api *api, struct kap_request *rq, struct past *p)
+static json_t *read_notifications(const struct kap_api *api, struct kap_request *rq, struct past_state *p)
 {
-    struct kap_history_query q = { .from_ns = p->since_ns - CLOCKS_NS, .to_ns = INT64_MAX, .event = p->alert.id };
+    struct kap_history_query q = { .from_ns = p->since_ns - CLOCK_SKEW_NS, .to_ns = INT64_MAX, .event = p->alert.id };
     struct kap_json_tree tree;
     kap_json_tree_init(&p->notifications, &tree);
     kap_json_object(&p->notifications);
     kap_json_key(&p->notifications, "notifications");
     kap_json_array(&p->notifications);
-    kap_merged_list_absent(api, rq, &q);
+    kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, p, NULL, add_notification);
     kap_json_array_end(&p->notifications);
     kap_json_member_u64(&p->notifications, "total", p->n);
@@ -90,7 +90,7 @@ static json_t *notifications_of(const struct kap_api *api, struct kap_request *r
 
 /* --- the answer --- */
 
-struct answer {
+struct response {
     struct kap_json j;
     struct kap_str topic, silences;
     json_t *notifications; /* the newest first; without those that are in the answer */
@@ -98,7 +98,7 @@ struct answer {
 
 /* Takes what was sent to a handler out of the list. Returns the first notification that was accepted, else the last
  * one. Owned; NULL: there is none. */
-static json_t *take_notification(json_t *list, struct kap_str topic, struct kap_str handler)
+static json_t *extract_notification(json_t *list, struct kap_str topic, struct kap_str handler)
 {
     json_t *ret = NULL;
     for (size_t i = json_array_size(list); i-- > 0;) {
@@ -114,46 +114,47 @@ static json_t *take_notification(json_t *list, struct kap_str topic, struct kap_
     return ret;
 }
 
-static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
+static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
-    struct answer *a = ctx;
-    json_t *v = take_notification(a->notifications, a->topic, r->id);
+    struct response *a = ctx;
+    json_t *v = extract_notification(a->notifications, a->topic, r->id);
     const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
-    kap_alert_why_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
+    kap_alert_explain_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
     json_decref(v);
 }
 
 /* Handlers in the script belong to another topic, and some handlers were deleted since. */
-static void show_others(struct answer *a)
+static void write_other_receivers(struct response *a)
 {
     while (json_array_size(a->notifications) > 0) {
         json_t *first = json_incref(json_array_get(a->notifications, 0));
-        json_t *v = take_notification(a->notifications, kap_json_get_str(first, "topic"),
-                                      kap_json_get_str(first, "handler"));
+        json_t *v = extract_notification(a->notifications, kap_json_get_str(first, "topic"),
+                                         kap_json_get_str(first, "handler"));
         const struct kap_topic_receiver r = { .id = kap_json_get_str(v, "handler"),
                                               .kind = kap_json_get_str(v, "kind").p };
         const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
-        kap_alert_why_receiver(&a->j, kap_json_get_str(v, "topic"), &r, &notified, KAP_STR(""));
+        kap_alert_explain_receiver(&a->j, kap_json_get_str(v, "topic"), &r, &notified, KAP_STR(""));
         json_decref(v);
         json_decref(first);
     }
 }
 
-static void show(const struct kap_api *api, struct kap_request *rq, const struct past *p, json_t *notifications)
+static void reply_explanation(const struct kap_api *api, struct kap_request *rq, const struct past_state *p,
+                              json_t *notifications)
 {
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
     const struct kap_listed_alert *alert = &p->alert;
     struct kap_event ev = alert_as_event(alert, alert->topics[0]);
-    ev.before = ev.previous = alert->previous;
+    ev.level_before = ev.previous = alert->previous;
     ev.name = alert->name;
     ev.time_ns = alert->time_ns;
     ev.duration_ns = alert->time_ns - alert->open_ns;
-    if (p->silenced) {
-        kap_alert_why_silences(api, alert, p->at_ns, &silences);
+    if (p->was_muted) {
+        kap_alert_explain_silences(api, alert, p->at_ns, &silences);
         if (silences.n == 0)
             kap_buf_adds(&silences, "it was silenced, acknowledged or inhibited");
     }
-    struct answer a = { .topic = ev.topic, .silences = kap_buf_str(&silences), .notifications = notifications };
+    struct response a = { .topic = ev.topic, .silences = kap_buf_str(&silences), .notifications = notifications };
     kap_reply_json(rq, &a.j);
     kap_json_object(&a.j);
     kap_json_member_str(&a.j, "id", alert->id);
@@ -161,35 +162,35 @@ static void show(const struct kap_api *api, struct kap_request *rq, const struct
     kap_json_member_time(&a.j, "level-since", alert->time_ns);
     kap_json_key(&a.j, "receivers");
     kap_json_array(&a.j);
-    kap_topics_each_past_receiver(api->topics, &ev, p->at_ns, show_receiver, &a);
-    show_others(&a);
+    kap_topics_each_past_receiver(api->topics, &ev, p->at_ns, write_receiver, &a);
+    write_other_receivers(&a);
     kap_json_array_end(&a.j);
     kap_json_object_end(&a.j);
     kap_reply_body(rq, 200, NULL);
 }
 
-void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struct kap_str topic, struct kap_str id,
-                        int64_t at_ns)
+void kap_alert_explain_past(const struct kap_api *api, struct kap_request *rq, struct kap_str topic, struct kap_str id,
+                            int64_t at_ns)
 {
     const struct kap_history_query q = { .to_ns = INT64_MAX, .event = id, .topic = topic };
-    const struct kap_merged_list g = {
-        .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX, .may_be_unknown = true
+    const struct kap_merged_list merge = {
+        .list_key = "notifications", .time_key = "time", .limit = NOTIFICATIONS_MAX, .may_be_unknown = true
     };
-    struct past p = { .at_ns = at_ns, .arena = kap_request_arena(rq), .next_ns = INT64_MAX };
+    struct past_state p = { .at_ns = at_ns, .arena = kap_request_arena(rq), .next_ns = INT64_MAX };
     kap_history_read(api->history, &q, &p, find_state, NULL);
-    if (!p.found) {
+    if (!p.is_found) {
         kap_reply_error(rq, 404,
                         "the history of this member has no state of alert \"%.*s\" in topic \"%.*s\" at that time",
                         KAP_STR_ARG(id), KAP_STR_ARG(topic));
         return;
     }
-    json_t *answer = notifications_of(api, rq, &p);
-    if (kap_request_is_inner(rq)) {
-        kap_reply_tree(rq, answer);
+    json_t *response = read_notifications(api, rq, &p);
+    if (kap_request_is_from_member(rq)) {
+        kap_reply_tree(rq, response);
     } else {
-        kap_merged_list(api, rq, &g, answer);
-        show(api, rq, &p, json_object_get(answer, "notifications"));
+        kap_merged_list_merge_page(api, rq, &merge, response);
+        reply_explanation(api, rq, &p, json_object_get(response, "notifications"));
     }
-    json_decref(answer);
+    json_decref(response);
     kap_tags_unref(p.alert.tags);
 }

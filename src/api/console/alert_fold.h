@@ -11,12 +11,12 @@ struct alert_pair;   /* a tag with a value */
 struct kap_incident; /* alerts/incidents/incidents.h */
 
 struct alert_item {
-    const struct kap_listed_alert *a;
+    const struct kap_listed_alert *alert;
     enum kap_alert_state state;
-    enum kap_level level;    /* of one that ended the highest that it had */
-    struct kap_str by, note; /* the user who has taken it, now or before; "": none */
-    int64_t by_ns;
-    struct alert_pair **pairs; /* of its tags; alert_fold() sets them */
+    enum kap_level level;            /* of one that ended the highest that it had */
+    struct kap_str ack_by, ack_note; /* the user who has taken it, now or before; "": none */
+    int64_t ack_ns;
+    struct alert_pair **pairs; /* of its tags; alert_fold_items() sets them */
 };
 
 struct alert_row {
@@ -27,38 +27,38 @@ struct alert_row {
 };
 
 /* Sorts the items by what folds, and returns the rows, which are parts of them. */
-struct alert_row *alert_fold(struct alert_item *items, size_t n, struct kap_arena *arena, size_t *ret_n);
+struct alert_row *alert_fold_items(struct alert_item *items, size_t n, struct kap_arena *arena, size_t *ret_n);
 
-struct alert_fold_facts {
+struct alert_fold_summary {
     const struct kap_sym *tag;
     struct kap_str value;
-    const struct kap_sym *of; /* the tag that differs most; NULL: none does */
-    size_t values;            /* that it has */
-    int64_t last_ns;          /* when the latest one began */
-    struct alert_shared {
+    const struct kap_sym *varying_tag; /* the tag that differs most; NULL: none does */
+    size_t nvalues;                    /* that it has */
+    int64_t last_ns;                   /* when the latest one began */
+    struct alert_shared_pair {
         const struct kap_sym *tag;
         struct kap_str value;
         size_t count;
     } all[64], some[8]; /* what all have in common, and what three or more do */
     size_t nall, nsome;
 };
-void alert_fold_facts(const struct alert_row *row, struct alert_fold_facts *ret);
+void alert_fold_summarize(const struct alert_row *row, struct alert_fold_summary *ret);
 
 /* What finds the row again, also when others have joined it. */
-struct kap_str alert_fold_key(const struct alert_row *row, struct kap_arena *arena);
-struct alert_place { /* what a key says */
+struct kap_str alert_fold_make_key(const struct alert_row *row, struct kap_arena *arena);
+struct alert_fold_key { /* what a key says */
     struct kap_str task, level, value;
     const struct kap_sym *tag; /* NULL: no alert has it any more */
     int64_t began_s;
 };
-bool alert_fold_place(struct kap_str key, struct kap_arena *arena, struct alert_place *ret);
+bool alert_fold_parse_key(struct kap_str key, struct kap_arena *arena, struct alert_fold_key *ret);
 /* of that task, with that tag value */
-bool alert_is_there(const struct alert_place *place, const struct kap_listed_alert *a);
+bool alert_fold_key_matches(const struct alert_fold_key *key, const struct kap_listed_alert *a);
 /* Leaves the items that have what the key names, also those that another row shows. KAP_EINVAL: it is no key. */
-enum kap_status alert_fold_only(struct kap_str key, struct alert_item *items, size_t *n, struct kap_arena *arena,
-                                struct kap_error *err);
-/* Leaves the items of the one row that alert_fold() makes for the key: what a list of the same selection shows in it. KAP_EINVAL: it is no key. */
-enum kap_status alert_fold_row(struct kap_str key, struct alert_item *items, size_t *n, struct kap_arena *arena,
-                               struct kap_error *err);
+enum kap_status alert_fold_keep_matching(struct kap_str key, struct alert_item *items, size_t *n,
+                                         struct kap_arena *arena, struct kap_error *err);
+/* Leaves the items of the one row that alert_fold_items() makes for the key: what a list of the same selection shows in it. KAP_EINVAL: it is no key. */
+enum kap_status alert_fold_keep_row(struct kap_str key, struct alert_item *items, size_t *n, struct kap_arena *arena,
+                                    struct kap_error *err);
 
 #endif

@@ -2,56 +2,57 @@
 
 #include "base/mem.h"
 
-struct placed {
+struct grouped_item {
     struct alert_item item;
     const struct kap_incident *incident;
 };
 
 /* Open alerts before those that ended, and what nobody has taken before the rest. */
-static int rank(enum kap_alert_state state)
+static int get_state_rank(enum kap_alert_state state)
 {
     static const int ranks[] = {
-        [KAP_ALERT_FREE] = 0, [KAP_ALERT_TAKEN] = 1, [KAP_ALERT_SILENCED] = 2, [KAP_ALERT_ENDED] = 3
+        [KAP_ALERT_UNACKNOWLEDGED] = 0, [KAP_ALERT_ACKNOWLEDGED] = 1, [KAP_ALERT_SILENCED] = 2, [KAP_ALERT_ENDED] = 3
     };
     return ranks[state];
 }
 
-static int64_t order(const struct alert_item *it)
+static int64_t get_time_key(const struct alert_item *it)
 {
-    return it->state == KAP_ALERT_ENDED ? -it->a->ended_ns : it->a->open_ns;
+    return it->state == KAP_ALERT_ENDED ? -it->alert->ended_ns : it->alert->open_ns;
 }
 
-static int placed_cmp(const void *x, const void *y)
+static int compare_grouped_items(const void *x, const void *y)
 {
-    const struct placed *a = x, *b = y;
+    const struct grouped_item *a = x, *b = y;
     if (a->incident != b->incident)
         return (uintptr_t)a->incident < (uintptr_t)b->incident ? -1 : 1;
     if (a->item.state != b->item.state)
-        return rank(a->item.state) - rank(b->item.state);
+        return get_state_rank(a->item.state) - get_state_rank(b->item.state);
     if (a->item.level != b->item.level && a->item.state != KAP_ALERT_ENDED)
         return a->item.level > b->item.level ? -1 : 1;
-    if (order(&a->item) != order(&b->item))
-        return order(&a->item) < order(&b->item) ? -1 : 1;
-    return kap_str_cmp(a->item.a->id, b->item.a->id);
+    if (get_time_key(&a->item) != get_time_key(&b->item))
+        return get_time_key(&a->item) < get_time_key(&b->item) ? -1 : 1;
+    return kap_str_cmp(a->item.alert->id, b->item.alert->id);
 }
 
 static void lock_incidents(struct alert_selection *s)
 {
-    if (s->api->incidents && !s->has_incidents)
+    if (s->api->incidents && !s->holds_incidents_lock)
         kap_incidents_lock(s->api->incidents);
-    s->has_incidents = s->api->incidents != NULL;
+    s->holds_incidents_lock = s->api->incidents != NULL;
 }
 
-struct alert_row *alert_by_incident(struct alert_selection *s, size_t *ret_n)
+struct alert_row *alert_group_by_incident(struct alert_selection *s, size_t *ret_n)
 {
-    KAP_AUTO_FREE struct placed *v = KAP_ARRAY(struct placed, s->n + 1);
+    KAP_AUTO_FREE struct grouped_item *v = KAP_ARRAY(struct grouped_item, s->n + 1);
     struct alert_row *rows = KAP_ARENA_ARRAY(s->arena, struct alert_row, s->n + 1);
     size_t n = 0;
     lock_incidents(s);
     for (size_t i = 0; i < s->n; i++)
-        v[i] = (struct placed){ s->items[i],
-                                s->has_incidents ? kap_incidents_of(s->api->incidents, s->items[i].a) : NULL };
-    qsort(v, s->n, sizeof *v, placed_cmp);
+        v[i] = (struct grouped_item){ s->items[i], s->holds_incidents_lock
+                                                       ? kap_incidents_of(s->api->incidents, s->items[i].alert)
+                                                       : NULL };
+    qsort(v, s->n, sizeof *v, compare_grouped_items);
     for (size_t i = 0; i < s->n; i++) {
         s->items[i] = v[i].item;
         const bool is_first = i == 0 || !v[i].incident || v[i].incident != v[i - 1].incident;
@@ -64,7 +65,7 @@ struct alert_row *alert_by_incident(struct alert_selection *s, size_t *ret_n)
     return rows;
 }
 
-bool alert_is_incident(struct kap_str key)
+bool alert_is_incident_id(struct kap_str key)
 {
     size_t i = 0;
     while (i < key.n && kap_hex_digit(key.p[i]) >= 0)
@@ -72,40 +73,41 @@ bool alert_is_incident(struct kap_str key)
     return i == key.n && key.n == KAP_INCIDENT_ID_LEN;
 }
 
-enum kap_status alert_incident_only(struct alert_selection *s, struct kap_str id, struct kap_error *err)
+enum kap_status alert_keep_incident(struct alert_selection *s, struct kap_str id, struct kap_error *err)
 {
     size_t n = 0;
     lock_incidents(s);
-    const struct kap_incident *in = s->has_incidents ? kap_incidents_find(s->api->incidents, id) : NULL;
+    const struct kap_incident *in = s->holds_incidents_lock ? kap_incidents_find(s->api->incidents, id) : NULL;
     if (!in)
         return kap_fail(err, KAP_ENOTFOUND, "there is no incident \"%.*s\"", KAP_STR_ARG(id));
     for (size_t i = 0; i < s->n; i++)
-        if (kap_incidents_of(s->api->incidents, s->items[i].a) == in)
+        if (kap_incidents_of(s->api->incidents, s->items[i].alert) == in)
             s->items[n++] = s->items[i];
     s->n = n;
     return KAP_OK;
 }
 
-struct members {
+struct incident_search {
     const struct kap_incidents *all;
-    const struct kap_incident *in; /* NULL: it is not known */
-    const struct kap_listed_alert *of;
+    const struct kap_incident *incident; /* NULL: it is not known */
+    const struct kap_listed_alert *alert;
     void (*fn)(void *ctx, const struct kap_listed_alert *a);
     void *ctx;
 };
 
-static void consider_member(void *ctx, const struct kap_listed_alert *a)
+static void report_if_in_incident(void *ctx, const struct kap_listed_alert *a)
 {
-    const struct members *m = ctx;
-    if (!a->ended_ns && (a == m->of || (m->in && kap_incidents_of(m->all, a) == m->in)))
+    const struct incident_search *m = ctx;
+    if (!a->ended_ns && (a == m->alert || (m->incident && kap_incidents_of(m->all, a) == m->incident)))
         m->fn(m->ctx, a);
 }
 
-void alert_each_of_incident(struct alert_selection *s, const struct kap_listed_alert *of,
+void alert_each_of_incident(struct alert_selection *s, const struct kap_listed_alert *alert,
                             void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx)
 {
     lock_incidents(s);
-    struct members m = { s->api->incidents, s->has_incidents ? kap_incidents_of(s->api->incidents, of) : NULL, of, fn,
-                         ctx };
-    kap_listing_each(s->listing, consider_member, &m);
+    struct incident_search m = { s->api->incidents,
+                                 s->holds_incidents_lock ? kap_incidents_of(s->api->incidents, alert) : NULL, alert, fn,
+                                 ctx };
+    kap_listing_each(s->listing, report_if_in_incident, &m);
 }

@@ -7,14 +7,14 @@
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
 
-static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+static void write_optional_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
         return;
     kap_json_member_time(j, key, time_ns);
 }
 
-static void value(struct kap_json *j, const struct kap_value *v)
+static void write_value(struct kap_json *j, const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_FLOAT: kap_json_f64(j, v->f); break;
@@ -28,18 +28,18 @@ static void value(struct kap_json *j, const struct kap_value *v)
     }
 }
 
-static void fields(struct kap_json *j, const struct kap_listed_alert *a)
+static void write_fields(struct kap_json *j, const struct kap_listed_alert *a)
 {
     kap_json_key(j, "fields");
     kap_json_object(j);
     for (size_t i = 0; i < a->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(a->fields[i].key));
-        value(j, &a->fields[i].v);
+        write_value(j, &a->fields[i].v);
     }
     kap_json_object_end(j);
 }
 
-static void tags(struct kap_json *j, const struct kap_tags *t)
+static void write_tags(struct kap_json *j, const struct kap_tags *t)
 {
     kap_json_key(j, "tags");
     kap_json_object(j);
@@ -48,15 +48,15 @@ static void tags(struct kap_json *j, const struct kap_tags *t)
     kap_json_object_end(j);
 }
 
-void kap_alert_data_json(const struct kap_listed_alert *a, struct kap_json *j)
+void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j)
 {
-    tags(j, a->tags);
-    fields(j, a);
+    write_tags(j, a->tags);
+    write_fields(j, a);
 }
 
 /* --- notifications, and the user who has taken the alert --- */
 
-static void told(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
+static void write_notifications(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     static const char *const results[] = {
         [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "given-up"
@@ -65,64 +65,64 @@ static void told(const struct alert_selection *s, const struct kap_listed_alert 
     kap_json_array(j);
     for (size_t i = 0; i < a->nresults; i++) {
         const struct kap_listed_result *t = &a->results[i];
-        struct kap_handler *h = kap_topics_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
+        struct kap_handler *h = kap_topics_find_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
         kap_json_object(j);
         kap_json_member_str(j, "handler", kap_sym_str(t->handler));
         if (h)
             kap_json_member_str(j, "kind", kap_str(h->type->kind));
         kap_json_member_str(j, "topic", kap_sym_str(t->topic));
         kap_json_member_str(j, "result", kap_str(results[t->result]));
-        time_member(j, "time", t->time_ns);
+        write_optional_time(j, "time", t->time_ns);
         kap_json_object_end(j);
         kap_handler_unref(h);
     }
     kap_json_array_end(j);
 }
 
-static void write_taken(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
+static void write_active_ack(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
 {
     struct kap_json *j = ctx;
     kap_json_key(j, "by");
     kap_json_object(j);
     kap_json_member_str(j, "name", silence->author);
-    time_member(j, "since", silence->created_ns);
+    write_optional_time(j, "since", silence->created_ns);
     if (silence->comment.n)
         kap_json_member_str(j, "note", silence->comment);
     kap_json_member_str(j, "silence", silence->id);
-    time_member(j, "until", silence->expires_ns == INT64_MAX ? 0 : silence->expires_ns);
+    write_optional_time(j, "until", silence->expires_ns == INT64_MAX ? 0 : silence->expires_ns);
     kap_json_member_str(j, "up-to", kap_str(kap_level_name(a->level)));
     kap_json_object_end(j);
 }
 
-static void by(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
+static void write_acknowledgement(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
 {
-    const struct kap_listed_alert *a = it->a;
-    if (it->state == KAP_ALERT_TAKEN) {
+    const struct kap_listed_alert *a = it->alert;
+    if (it->state == KAP_ALERT_ACKNOWLEDGED) {
         bool found = false;
         for (size_t i = 0; i < a->ntopics + (a->former_topic != NULL) && !found; i++)
-            found = kap_silences_taken(kap_stored_silences_registry(s->api->silences),
-                                       kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id, &a->marks,
-                                       s->now_ns, write_taken, j);
+            found = kap_silences_find_ack(kap_stored_silences_registry(s->api->silences),
+                                          kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id,
+                                          &a->timestamps, s->now_ns, write_active_ack, j);
     } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
         kap_json_key(j, "by");
         kap_json_object(j);
         kap_json_member_str(j, "name", a->by);
-        time_member(j, "since", a->by_ns);
+        write_optional_time(j, "since", a->by_ns);
         if (a->note.n)
             kap_json_member_str(j, "note", a->note);
         kap_json_object_end(j);
     }
 }
 
-struct silencers {
+struct silence_ids {
     struct kap_json *j;
     size_t n;
 };
 
-static void add_silencer(void *ctx, const struct kap_silence *silence)
+static void add_silence_id(void *ctx, const struct kap_silence *silence)
 {
-    struct silencers *found = ctx;
-    if (silence->is_on_it)
+    struct silence_ids *found = ctx;
+    if (silence->is_acknowledgement)
         return;
     if (found->n++ == 0) {
         kap_json_key(found->j, "silenced-by");
@@ -131,13 +131,13 @@ static void add_silencer(void *ctx, const struct kap_silence *silence)
     kap_json_str(found->j, silence->id);
 }
 
-static void silenced_by(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
+static void write_silenced_by(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
-    struct silencers found = { .j = j };
+    struct silence_ids found = { .j = j };
     for (size_t i = 0; i < a->ntopics && found.n == 0 && s->api->silences && !a->ended_ns; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
-        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, &a->marks, s->now_ns, add_silencer,
-                             &found);
+        kap_silences_each_matching(kap_stored_silences_registry(s->api->silences), &ev, &a->timestamps, s->now_ns,
+                                   add_silence_id, &found);
     }
     if (found.n)
         kap_json_array_end(j);
@@ -145,7 +145,7 @@ static void silenced_by(const struct alert_selection *s, const struct kap_listed
 
 /* --- escalation --- */
 
-static void next_step(void *ctx, const struct kap_next_step *s)
+static void write_next_step(void *ctx, const struct kap_next_step *s)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
@@ -155,11 +155,11 @@ static void next_step(void *ctx, const struct kap_next_step *s)
     for (size_t i = 0; i < s->people->n; i++)
         kap_json_str(j, s->people->v[i].id);
     kap_json_array_end(j);
-    time_member(j, "time", s->time_ns);
+    write_optional_time(j, "time", s->time_ns);
     kap_json_object_end(j);
 }
 
-static void escalations(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
+static void write_escalations(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     if (a->nescalations == 0)
         return;
@@ -173,7 +173,7 @@ static void escalations(const struct alert_selection *s, const struct kap_listed
         kap_json_member_bool(j, "paused", e->is_paused);
         kap_json_key(j, "next");
         kap_json_array(j);
-        kap_topics_each_next_step(s->api->topics, e, next_step, j);
+        kap_topics_each_next_step(s->api->topics, e, write_next_step, j);
         kap_json_array_end(j);
         kap_json_object_end(j);
     }
@@ -182,7 +182,7 @@ static void escalations(const struct alert_selection *s, const struct kap_listed
 
 /* --- the row --- */
 
-static void shared(struct kap_json *j, const struct alert_fold_facts *f)
+static void write_shared_tags(struct kap_json *j, const struct alert_fold_summary *f)
 {
     kap_json_key(j, "shared");
     kap_json_array(j);
@@ -196,10 +196,10 @@ static void shared(struct kap_json *j, const struct alert_fold_facts *f)
     kap_json_array_end(j);
 }
 
-static void fold(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+static void write_fold(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
 {
-    struct alert_fold_facts f;
-    alert_fold_facts(row, &f);
+    struct alert_fold_summary f;
+    alert_fold_summarize(row, &f);
     kap_json_key(j, "tags");
     kap_json_object(j);
     for (size_t i = 0; i < f.nall; i++)
@@ -207,28 +207,28 @@ static void fold(const struct alert_selection *s, const struct alert_row *row, s
     kap_json_object_end(j);
     kap_json_key(j, "fold");
     kap_json_object(j);
-    kap_json_member_str(j, "key", alert_fold_key(row, s->arena));
+    kap_json_member_str(j, "key", alert_fold_make_key(row, s->arena));
     kap_json_member_str(j, "tag", kap_sym_str(f.tag));
     kap_json_member_str(j, "value", f.value);
-    if (f.of) {
-        kap_json_member_str(j, "of", kap_sym_str(f.of));
-        kap_json_member_u64(j, "values", f.values);
+    if (f.varying_tag) {
+        kap_json_member_str(j, "of", kap_sym_str(f.varying_tag));
+        kap_json_member_u64(j, "values", f.nvalues);
     }
-    time_member(j, "last", f.last_ns);
-    shared(j, &f);
+    write_optional_time(j, "last", f.last_ns);
+    write_shared_tags(j, &f);
     kap_json_object_end(j);
 }
 
 /* The tags that all of them have. */
-static void common_tags(const struct alert_row *row, struct kap_json *j)
+static void write_common_tags(const struct alert_row *row, struct kap_json *j)
 {
-    const struct kap_tags *first = row->items[0].a->tags;
+    const struct kap_tags *first = row->items[0].alert->tags;
     kap_json_key(j, "tags");
     kap_json_object(j);
     for (uint32_t t = 0; t < first->n; t++) {
         bool all = true;
         for (size_t i = 1; i < row->n && all; i++) {
-            const struct kap_str *value = kap_tags_get(row->items[i].a->tags, first->v[t].key);
+            const struct kap_str *value = kap_tags_get(row->items[i].alert->tags, first->v[t].key);
             all = value && kap_str_eq(*value, first->v[t].val);
         }
         if (all)
@@ -237,28 +237,28 @@ static void common_tags(const struct alert_row *row, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-static void incident(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+static void write_incident(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
 {
     const struct kap_incident *in = row->incident;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_incident_name(s->api->incidents, in, &name);
-    common_tags(row, j);
+    write_common_tags(row, j);
     kap_json_key(j, "incident");
     kap_json_object(j);
     kap_json_member_str(j, "id", kap_str(in->id));
     kap_json_member_str(j, "name", kap_buf_str(&name));
-    time_member(j, "begun", in->begun_ns);
+    write_optional_time(j, "begun", in->begun_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);
     kap_json_member_u64(j, "times", in->times);
     kap_json_object_end(j);
 }
 
-void alert_row_json(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
-                    struct kap_json *j)
+void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
+                     struct kap_json *j)
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_item *it = &row->items[0];
-    const struct kap_listed_alert *a = it->a;
+    const struct kap_listed_alert *a = it->alert;
     kap_json_object(j);
     kap_json_member_str(j, "topic", kap_sym_str(a->topics[0]));
     kap_json_key(j, "topics");
@@ -278,23 +278,23 @@ void alert_row_json(const struct alert_selection *s, const struct alert_row *row
     kap_json_member_str(j, "message", a->message);
     if (details)
         kap_json_member_str(j, "details", *details);
-    fields(j, a);
-    time_member(j, "open-since", a->open_ns);
-    time_member(j, "level-since", a->level_ns);
-    time_member(j, "ended", a->ended_ns);
-    time_member(j, "time", a->time_ns);
-    told(s, a, j);
-    by(s, it, j);
-    silenced_by(s, a, j);
+    write_fields(j, a);
+    write_optional_time(j, "open-since", a->open_ns);
+    write_optional_time(j, "level-since", a->level_ns);
+    write_optional_time(j, "ended", a->ended_ns);
+    write_optional_time(j, "time", a->time_ns);
+    write_notifications(s, a, j);
+    write_acknowledgement(s, it, j);
+    write_silenced_by(s, a, j);
     if (a->is_inhibited)
         kap_json_member_bool(j, "inhibited", true);
-    escalations(s, a, j);
+    write_escalations(s, a, j);
     kap_json_member_u64(j, "count", row->n);
     if (row->incident)
-        incident(s, row, j);
+        write_incident(s, row, j);
     else if (row->n > 1)
-        fold(s, row, j);
+        write_fold(s, row, j);
     else
-        tags(j, a->tags);
+        write_tags(j, a->tags);
     kap_json_object_end(j);
 }

@@ -7,36 +7,36 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
-enum { USUAL_ROWS = 50 };
+enum { DEFAULT_LIMIT = 50 };
 
 /* --- order --- */
 
 /* When the latest change was that moves a row to the front. An alert that comes back stays with its incident. */
-static int64_t changed_ns(const struct alert_row *r)
+static int64_t get_sort_time(const struct alert_row *r)
 {
-    const struct kap_listed_alert *a = r->items->a;
+    const struct kap_listed_alert *a = r->items->alert;
     return a->ended_ns ? a->ended_ns : r->incident ? r->incident->begun_ns : a->level_ns;
 }
 
-static int row_cmp(const void *x, const void *y)
+static int compare_rows(const void *x, const void *y)
 {
     const struct alert_item *a = ((const struct alert_row *)x)->items, *b = ((const struct alert_row *)y)->items;
     if (a->state != b->state)
         return a->state < b->state ? -1 : 1;
     if (a->state != KAP_ALERT_ENDED && a->level != b->level)
         return a->level > b->level ? -1 : 1;
-    const int64_t at = changed_ns(x), bt = changed_ns(y);
+    const int64_t at = get_sort_time(x), bt = get_sort_time(y);
     if (at != bt)
         return at > bt ? -1 : 1;
-    const int c = kap_str_cmp(a->a->id, b->a->id);
-    return c ? c : kap_str_cmp(a->a->task, b->a->task);
+    const int c = kap_str_cmp(a->alert->id, b->alert->id);
+    return c ? c : kap_str_cmp(a->alert->task, b->alert->task);
 }
 
 /* In one folded row all began together: the latest first, in whatever state it is. */
-static int began_cmp(const void *x, const void *y)
+static int compare_open_times(const void *x, const void *y)
 {
-    const struct kap_listed_alert *a = ((const struct alert_row *)x)->items->a,
-                                  *b = ((const struct alert_row *)y)->items->a;
+    const struct kap_listed_alert *a = ((const struct alert_row *)x)->items->alert,
+                                  *b = ((const struct alert_row *)y)->items->alert;
     if (a->open_ns != b->open_ns)
         return a->open_ns > b->open_ns ? -1 : 1;
     return kap_str_cmp(a->id, b->id);
@@ -46,31 +46,31 @@ static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_s
                                  size_t *n, struct kap_error *err)
 {
     if (kap_str_is(q->fold, "true")) {
-        *ret = alert_fold(s->items, s->n, s->arena, n);
+        *ret = alert_fold_items(s->items, s->n, s->arena, n);
     } else if (kap_str_is(q->fold, "incident")) {
-        *ret = alert_by_incident(s, n);
+        *ret = alert_group_by_incident(s, n);
     } else {
-        if (alert_is_incident(q->fold))
-            KAP_TRY(alert_incident_only(s, q->fold, err));
-        else if (alert_is_key(q->fold))
-            KAP_TRY(alert_fold_only(q->fold, s->items, &s->n, s->arena, err));
+        if (alert_is_incident_id(q->fold))
+            KAP_TRY(alert_keep_incident(s, q->fold, err));
+        else if (alert_is_row_key(q->fold))
+            KAP_TRY(alert_fold_keep_matching(q->fold, s->items, &s->n, s->arena, err));
         *ret = KAP_ARENA_ARRAY(s->arena, struct alert_row, s->n + 1);
         for (*n = 0; *n < s->n; ++*n)
             (*ret)[*n] = (struct alert_row){ .items = &s->items[*n], .n = 1 };
     }
-    qsort(*ret, *n, sizeof **ret, alert_is_key(q->fold) ? began_cmp : row_cmp);
+    qsort(*ret, *n, sizeof **ret, alert_is_row_key(q->fold) ? compare_open_times : compare_rows);
     return KAP_OK;
 }
 
 /* --- results --- */
 
-static struct kap_alert_row describe(const struct alert_selection *s, const struct alert_row *row)
+static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row)
 {
     const struct alert_item *it = &row->items[0];
-    const struct kap_listed_alert *a = it->a;
+    const struct kap_listed_alert *a = it->alert;
     struct kap_alert_row r = { .state = it->state,
                                .level = a->level,
-                               .was = a->worst,
+                               .worst = a->worst,
                                .topic = kap_sym_str(a->topics[0]),
                                .id = kap_arena_str(s->arena, a->id),
                                .task = kap_arena_str(s->arena, a->task),
@@ -78,23 +78,23 @@ static struct kap_alert_row describe(const struct alert_selection *s, const stru
                                .open_ns = a->open_ns,
                                .level_ns = a->level_ns,
                                .ended_ns = a->ended_ns,
-                               .by = kap_arena_str(s->arena, it->by),
-                               .note = kap_arena_str(s->arena, it->note),
-                               .by_ns = it->by_ns,
-                               .told = KAP_STR(""),
+                               .ack_by = kap_arena_str(s->arena, it->ack_by),
+                               .ack_note = kap_arena_str(s->arena, it->ack_note),
+                               .ack_ns = it->ack_ns,
+                               .notified_handler = KAP_STR(""),
                                .count = row->n,
                                .incident = KAP_STR(""),
-                               .name = KAP_STR("") };
+                               .incident_name = KAP_STR("") };
     for (size_t i = 0; i < a->nresults; i++) {
-        if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.told_ns)
+        if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.notified_ns)
             continue;
-        r.told = kap_sym_str(a->results[i].handler);
-        r.told_ns = a->results[i].time_ns;
+        r.notified_handler = kap_sym_str(a->results[i].handler);
+        r.notified_ns = a->results[i].time_ns;
     }
     if (row->n > 1 && row->incident) {
         KAP_AUTO_BUF struct kap_buf name = { 0 };
         kap_incident_name(s->api->incidents, row->incident, &name);
-        r.name = kap_arena_str(s->arena, kap_buf_str(&name));
+        r.incident_name = kap_arena_str(s->arena, kap_buf_str(&name));
         r.incident = kap_arena_str(s->arena, kap_str(row->incident->id));
     }
     return r;
@@ -118,8 +118,8 @@ static void write_counts(const struct alert_selection *s, struct kap_json *j)
 /* --- the answer --- */
 
 /* An object that stays open. */
-static void write_answer(const struct alert_selection *s, const struct alert_row *rows, size_t n, size_t total,
-                         struct kap_json *j)
+static void write_response(const struct alert_selection *s, const struct alert_row *rows, size_t n, size_t total,
+                           struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_link(j, "link", "self", KAP_HTTP_BASE "/alerts/events");
@@ -129,7 +129,7 @@ static void write_answer(const struct alert_selection *s, const struct alert_row
     kap_json_key(j, "events");
     kap_json_array(j);
     for (size_t i = 0; i < n; i++)
-        alert_row_json(s, &rows[i], NULL, j);
+        alert_write_row(s, &rows[i], NULL, j);
     kap_json_array_end(j);
 }
 
@@ -144,18 +144,18 @@ enum kap_status kap_alert_list(const struct kap_api *api, const struct kap_alert
     size_t total;
     KAP_TRY(alert_select(api, q, arena, &s, err));
     const enum kap_status st = make_rows(q, &s, &rows, &total, err);
-    const bool has_curve = st == KAP_OK && alert_is_key(q->fold) && !alert_is_incident(q->fold) &&
-                           alert_curve_count(&curve, &s, q->fold);
+    const bool has_curve = st == KAP_OK && alert_is_row_key(q->fold) && !alert_is_incident_id(q->fold) &&
+                           alert_curve_begin(&curve, &s, q->fold);
     kap_json_init(&j, &json, false);
     if (st == KAP_OK) {
-        const size_t from = KAP_MIN(q->offset, total), limit = q->limit ? q->limit : USUAL_ROWS;
+        const size_t from = KAP_MIN(q->offset, total), limit = q->limit ? q->limit : DEFAULT_LIMIT;
         *ret = (struct kap_alert_list){ .n = KAP_MIN(total - from, KAP_MIN(limit, (size_t)KAP_PAGE_ROWS)),
                                         .total = total };
         memcpy(ret->counts, s.counts, sizeof ret->counts);
         ret->rows = KAP_ARENA_ARRAY(arena, struct kap_alert_row, ret->n + 1);
         for (size_t i = 0; i < ret->n; i++)
-            ret->rows[i] = describe(&s, &rows[from + i]);
-        write_answer(&s, &rows[from], ret->n, total, &j);
+            ret->rows[i] = describe_row(&s, &rows[from + i]);
+        write_response(&s, &rows[from], ret->n, total, &j);
     }
     alert_select_done(&s);
     if (has_curve)

@@ -15,19 +15,19 @@ struct kap_alert_query {         /* all zero: what is free and taken, all levels
     size_t offset, limit;
 };
 
-enum kap_alert_state { KAP_ALERT_FREE, KAP_ALERT_TAKEN, KAP_ALERT_ENDED, KAP_ALERT_SILENCED };
+enum kap_alert_state { KAP_ALERT_UNACKNOWLEDGED, KAP_ALERT_ACKNOWLEDGED, KAP_ALERT_ENDED, KAP_ALERT_SILENCED };
 
 struct kap_alert_row {
     enum kap_alert_state state;
-    enum kap_level level, was; /* was: of one that ended, the highest that it had */
+    enum kap_level level, worst; /* was: of one that ended, the highest that it had */
     struct kap_str topic, id, task, message;
     int64_t open_ns, level_ns, ended_ns; /* 0: does not apply */
-    struct kap_str by, note;             /* "": none */
-    int64_t by_ns;
-    struct kap_str told; /* handler of the latest notification that arrived; "": there was none */
-    int64_t told_ns;
-    size_t count;                  /* alerts */
-    struct kap_str incident, name; /* of several alerts that are one row; else "" */
+    struct kap_str ack_by, ack_note;     /* "": none */
+    int64_t ack_ns;
+    struct kap_str notified_handler; /* handler of the latest notification that arrived; "": there was none */
+    int64_t notified_ns;
+    size_t count;                           /* alerts */
+    struct kap_str incident, incident_name; /* of several alerts that are one row; else "" */
 };
 
 struct kap_alert_list {

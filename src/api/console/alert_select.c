@@ -16,35 +16,36 @@ struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct k
 
 /* --- states --- */
 
-static void count(void *ctx, const struct kap_silence *s)
+static void count_silence(void *ctx, const struct kap_silence *s)
 {
     ++*(size_t *)ctx;
 }
 
-struct who {
+struct ack_copy {
     struct kap_arena *arena;
     struct alert_item *item;
 };
 
-static void note_who(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    struct who *w = ctx;
-    w->item->by = kap_arena_str(w->arena, s->author);
-    w->item->note = kap_arena_str(w->arena, s->comment);
-    w->item->by_ns = s->created_ns;
+    struct ack_copy *w = ctx;
+    w->item->ack_by = kap_arena_str(w->arena, s->author);
+    w->item->ack_note = kap_arena_str(w->arena, s->comment);
+    w->item->ack_ns = s->created_ns;
 }
 
-static bool is_taken(const struct alert_selection *s, struct alert_item *it)
+static bool find_acknowledgement(const struct alert_selection *s, struct alert_item *it)
 {
-    struct who who = { s->arena, it };
-    bool taken = false;
-    for (size_t i = 0; i < it->a->ntopics && !taken; i++)
-        taken = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->a->topics[i]),
-                                   it->a->id, &it->a->marks, s->now_ns, note_who, &who);
-    if (!taken && it->a->former_topic)
-        taken = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->a->former_topic),
-                                   it->a->id, &it->a->marks, s->now_ns, note_who, &who);
-    return taken;
+    struct ack_copy copy = { s->arena, it };
+    bool found = false;
+    for (size_t i = 0; i < it->alert->ntopics && !found; i++)
+        found = kap_silences_find_ack(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->alert->topics[i]),
+                                      it->alert->id, &it->alert->timestamps, s->now_ns, copy_acknowledgement, &copy);
+    if (!found && it->alert->former_topic)
+        found = kap_silences_find_ack(kap_stored_silences_registry(s->api->silences),
+                                      kap_sym_str(it->alert->former_topic), it->alert->id, &it->alert->timestamps,
+                                      s->now_ns, copy_acknowledgement, &copy);
+    return found;
 }
 
 /* A silence of one of its topics holds for all of them. */
@@ -54,20 +55,21 @@ static bool is_silenced(const struct alert_selection *s, const struct kap_listed
     for (size_t i = 0; i < a->ntopics && !silenced; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
         size_t n = 0;
-        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, &a->marks, s->now_ns, count, &n);
+        kap_silences_each_matching(kap_stored_silences_registry(s->api->silences), &ev, &a->timestamps, s->now_ns,
+                                   count_silence, &n);
         silenced = n > 0;
     }
     return silenced;
 }
 
-struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_listed_alert *a)
+struct alert_item alert_make_item(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
-    struct alert_item it = { .a = a, .level = a->level, .by = KAP_STR(""), .note = KAP_STR("") };
+    struct alert_item it = { .alert = a, .level = a->level, .ack_by = KAP_STR(""), .ack_note = KAP_STR("") };
     if (a->ended_ns)
         return (struct alert_item){ a, KAP_ALERT_ENDED, a->worst, a->by, a->note, a->by_ns, NULL };
     const bool has_silences = s->api->silences && kap_silences_any(kap_stored_silences_registry(s->api->silences));
-    if (has_silences && is_taken(s, &it))
-        it.state = KAP_ALERT_TAKEN;
+    if (has_silences && find_acknowledgement(s, &it))
+        it.state = KAP_ALERT_ACKNOWLEDGED;
     else if (a->is_inhibited || (has_silences && is_silenced(s, a)))
         it.state = KAP_ALERT_SILENCED;
     return it;
@@ -80,21 +82,21 @@ static bool is_shown(const struct alert_selection *s, const struct kap_listed_al
                           kap_tasks_enabled_run(s->api->tasks, a->task) != 0);
 }
 
-static bool topic_fits(struct kap_str pattern, const struct kap_listed_alert *a)
+static bool matches_topic(struct kap_str pattern, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < a->ntopics; i++)
-        if (kap_text_fits(pattern, kap_sym_str(a->topics[i])))
+        if (kap_wildcard_matches(pattern, kap_sym_str(a->topics[i])))
             return true;
     return pattern.n == 0;
 }
 
-static void consider(void *ctx, const struct kap_listed_alert *a)
+static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_selection *s = ctx;
-    if ((s->task.n && !kap_text_fits(s->task, a->task)) || !topic_fits(s->topic, a) ||
-        !kap_alert_filter_fits(s->filter, a) || !is_shown(s, a))
+    if ((s->task.n && !kap_wildcard_matches(s->task, a->task)) || !matches_topic(s->topic, a) ||
+        !kap_alert_filter_matches(s->filter, a) || !is_shown(s, a))
         return;
-    const struct alert_item it = alert_item_of(s, a);
+    const struct alert_item it = alert_make_item(s, a);
     s->counts[it.state][it.level]++;
     if (!(s->states >> it.state & 1) || !(s->levels >> it.level & 1))
         return;
@@ -105,7 +107,7 @@ static void consider(void *ctx, const struct kap_listed_alert *a)
 /* --- the query --- */
 
 /* Bits of the names in a list with commas; `usual` where it is empty. False: one is unknown. */
-static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, unsigned *ret), unsigned usual,
+static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, unsigned *ret), unsigned default_bits,
                       unsigned *ret)
 {
     unsigned bits = 0, bit;
@@ -118,7 +120,7 @@ static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, uns
         bits |= name.n ? 1U << bit : 0;
         list = kap_strn(list.p + n + (comma != NULL), list.n - n - (comma != NULL));
     }
-    *ret = bits ? bits : usual;
+    *ret = bits ? bits : default_bits;
     return true;
 }
 
@@ -136,28 +138,30 @@ static bool read_state(struct kap_str name, unsigned *ret)
 static bool read_level(struct kap_str name, unsigned *ret)
 {
     enum kap_level level;
-    const bool known = kap_level_parse(name, &level);
-    *ret = known ? (unsigned)level : 0;
-    return known;
+    const bool is_valid = kap_level_parse(name, &level);
+    *ret = is_valid ? (unsigned)level : 0;
+    return is_valid;
 }
 
-enum { ALL = 15 };
+enum { ALL_BITS = 15 };
 
-bool alert_is_key(struct kap_str fold)
+bool alert_is_row_key(struct kap_str fold)
 {
     return fold.n && !kap_str_is(fold, "true") && !kap_str_is(fold, "false") && !kap_str_is(fold, "incident");
 }
 
 static enum kap_status read_query(const struct kap_alert_query *q, struct alert_selection *s, struct kap_error *err)
 {
-    const bool one_fold = alert_is_key(q->fold);
+    const bool is_single_row = alert_is_row_key(q->fold);
     s->task = q->task;
     s->topic = q->topic;
-    if (!read_list(q->state, read_state, one_fold ? ALL : 1U << KAP_ALERT_FREE | 1U << KAP_ALERT_TAKEN, &s->states))
+    if (!read_list(q->state, read_state,
+                   is_single_row ? ALL_BITS : 1U << KAP_ALERT_UNACKNOWLEDGED | 1U << KAP_ALERT_ACKNOWLEDGED,
+                   &s->states))
         return kap_fail(err, KAP_EINVAL,
                         "state: a list of unacknowledged, acknowledged, ended and silenced, not \"%.*s\"",
                         KAP_STR_ARG(q->state));
-    if (!read_list(q->level, read_level, ALL, &s->levels))
+    if (!read_list(q->level, read_level, ALL_BITS, &s->levels))
         return kap_fail(err, KAP_EINVAL, "level: a list of INFO, WARNING and CRITICAL, not \"%.*s\"",
                         KAP_STR_ARG(q->level));
     return kap_alert_filter_new(q->filter, &s->filter, err);
@@ -171,16 +175,16 @@ enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_q
         KAP_TRY(read_query(q, &s, err));
     s.listing = kap_listing_new(api->topics);
     if (q)
-        kap_listing_each(s.listing, consider, &s);
+        kap_listing_each(s.listing, select_if_matching, &s);
     *ret = s;
     return KAP_OK;
 }
 
 void alert_unlock_incidents(struct alert_selection *s)
 {
-    if (s->has_incidents)
+    if (s->holds_incidents_lock)
         kap_incidents_unlock(s->api->incidents);
-    s->has_incidents = false;
+    s->holds_incidents_lock = false;
 }
 
 void alert_select_done(struct alert_selection *s)

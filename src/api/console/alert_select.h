@@ -18,8 +18,8 @@ struct alert_selection {
     /* of the query */
     struct kap_alert_filter *filter;
     struct kap_str task, topic;
-    unsigned states, levels; /* bits */
-    bool has_incidents;      /* they are locked: see alert_incident.h */
+    unsigned states, levels;   /* bits */
+    bool holds_incidents_lock; /* they are locked: see alert_incident.h */
 };
 
 /* NULL instead of a query: nothing is selected. */
@@ -30,18 +30,18 @@ void alert_select_done(struct alert_selection *s);
 void alert_unlock_incidents(struct alert_selection *s);
 
 /* Whether the parameter `fold` is the key of one row. */
-bool alert_is_key(struct kap_str fold);
+bool alert_is_row_key(struct kap_str fold);
 
 /* Its state, and the user who has taken it. */
-struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_listed_alert *a);
+struct alert_item alert_make_item(const struct alert_selection *s, const struct kap_listed_alert *a);
 
 /* An event for silences and matchers. */
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
 /* Rows as JSON objects; `details`: those of one alert, or NULL. */
-void alert_row_json(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
-                    struct kap_json *j);
+void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
+                     struct kap_json *j);
 /* Tags and fields, as members of the object that is open. */
-void kap_alert_data_json(const struct kap_listed_alert *a, struct kap_json *j);
+void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j);
 
 #endif

@@ -12,21 +12,21 @@
 #include <stdatomic.h>
 
 #define GATHER_NS (250 * KAP_MS)
-#define SIGN_OF_LIFE_NS (8 * KAP_S)
+#define KEEP_ALIVE_NS (8 * KAP_S)
 enum {
     READERS_MAX = 256,
-    WAITING_MAX = 256 << 10, /* bytes that a reader may be behind */
-    REPORTED_MAX = 100,      /* of a kind at a time */
+    UNSENT_BYTES_MAX = 256 << 10, /* bytes that a reader may be behind */
+    ENTRIES_MAX = 100,            /* of a kind at a time */
     KINDS = KAP_CHANGE_MEMBERS + 1,
 };
 
 struct reader {
     struct reader *next;
-    struct kap_changes *c;
+    struct kap_changes *changes;
     struct kap_request *rq;
-    struct kap_buf waiting; /* guarded by the lock of kap_changes */
+    struct kap_buf buffer; /* guarded by the lock of kap_changes */
     size_t sent;
-    bool missed;
+    bool has_missed_events;
 };
 
 struct kap_changes {
@@ -37,50 +37,50 @@ struct kap_changes {
         struct kap_buf entries; /* with commas */
         size_t n;
     } gathered[KINDS];
-    bool any;
+    bool has_gathered;
     struct kap_timer timer;
 };
 
-bool kap_changes_wanted(const struct kap_changes *c)
+bool kap_changes_has_readers(const struct kap_changes *c)
 {
     return c && c->nreaders > 0;
 }
 
 void kap_changes_add(struct kap_changes *c, enum kap_change_kind what, struct kap_str entry)
 {
-    if (!kap_changes_wanted(c))
+    if (!kap_changes_has_readers(c))
         return;
     kap_lock(&c->lock);
-    if (c->gathered[what].n++ < REPORTED_MAX) {
+    if (c->gathered[what].n++ < ENTRIES_MAX) {
         kap_buf_adds(&c->gathered[what].entries, c->gathered[what].n > 1 ? "," : "");
         kap_buf_add(&c->gathered[what].entries, entry);
     }
-    if (!c->any)
+    if (!c->has_gathered)
         kap_timer_within(&c->timer, GATHER_NS);
-    c->any = true;
+    c->has_gathered = true;
     kap_unlock(&c->lock);
 }
 
 /* --- to the readers, with the lock held --- */
 
-static void give(struct reader *r, struct kap_str text)
+static void send_to_reader(struct reader *r, struct kap_str text)
 {
-    if (r->waiting.n - r->sent + text.n > WAITING_MAX) {
-        r->missed = true;
+    if (r->buffer.n - r->sent + text.n > UNSENT_BYTES_MAX) {
+        r->has_missed_events = true;
         return;
     }
-    kap_buf_add(&r->waiting, text);
+    kap_buf_add(&r->buffer, text);
 }
 
-static void give_all(struct kap_changes *c, struct kap_str text)
+static void send_to_all(struct kap_changes *c, struct kap_str text)
 {
     for (struct reader *r = c->readers; r; r = r->next) {
-        give(r, text);
+        send_to_reader(r, text);
         kap_stream_wake(r->rq);
     }
 }
 
-static void report_gathered(struct kap_changes *c)
+static void send_gathered(struct kap_changes *c)
 {
     static const struct {
         const char *event, *list;
@@ -97,26 +97,26 @@ static void report_gathered(struct kap_changes *c)
         if (kinds[i].list) {
             kap_buf_addf(&text, "\"%s\":[", kinds[i].list);
             kap_buf_add(&text, kap_buf_str(&c->gathered[i].entries));
-            kap_buf_adds(&text, c->gathered[i].n > REPORTED_MAX ? "],\"more\":true" : "]");
+            kap_buf_adds(&text, c->gathered[i].n > ENTRIES_MAX ? "],\"more\":true" : "]");
         }
         kap_buf_adds(&text, "}\n\n");
         kap_buf_reset(&c->gathered[i].entries);
         c->gathered[i].n = 0;
     }
-    c->any = false;
-    give_all(c, kap_buf_str(&text));
+    c->has_gathered = false;
+    send_to_all(c, kap_buf_str(&text));
 }
 
-static int64_t report(void *ctx)
+static int64_t on_timer(void *ctx)
 {
     struct kap_changes *c = ctx;
     kap_lock(&c->lock);
-    if (c->any)
-        report_gathered(c);
+    if (c->has_gathered)
+        send_gathered(c);
     else
-        give_all(c, KAP_STR(": here\n\n"));
+        send_to_all(c, KAP_STR(": here\n\n"));
     kap_unlock(&c->lock);
-    return c->nreaders ? SIGN_OF_LIFE_NS : KAP_TIMER_IDLE;
+    return c->nreaders ? KEEP_ALIVE_NS : KAP_TIMER_IDLE;
 }
 
 /* --- readers --- */
@@ -124,26 +124,26 @@ static int64_t report(void *ctx)
 static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct reader *r = ctx;
-    kap_lock(&r->c->lock);
-    const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
+    kap_lock(&r->changes->lock);
+    const size_t n = KAP_MIN(r->buffer.n - r->sent, max);
     if (n > 0)
-        memcpy(buf, r->waiting.p + r->sent, n);
+        memcpy(buf, r->buffer.p + r->sent, n);
     r->sent += n;
-    if (r->sent == r->waiting.n) {
-        kap_buf_reset(&r->waiting);
+    if (r->sent == r->buffer.n) {
+        kap_buf_reset(&r->buffer);
         r->sent = 0;
-        if (r->missed)
-            kap_buf_adds(&r->waiting, "event: missed\ndata: {}\n\n");
-        r->missed = false;
+        if (r->has_missed_events)
+            kap_buf_adds(&r->buffer, "event: missed\ndata: {}\n\n");
+        r->has_missed_events = false;
     }
-    kap_unlock(&r->c->lock);
+    kap_unlock(&r->changes->lock);
     return (int64_t)n;
 }
 
-static void done_reading(void *ctx)
+static void remove_reader(void *ctx)
 {
     struct reader *r = ctx;
-    struct kap_changes *c = r->c;
+    struct kap_changes *c = r->changes;
     kap_lock(&c->lock);
     struct reader **at = &c->readers;
     while (*at != r)
@@ -151,7 +151,7 @@ static void done_reading(void *ctx)
     *at = r->next;
     c->nreaders--;
     kap_unlock(&c->lock);
-    kap_buf_done(&r->waiting);
+    kap_buf_done(&r->buffer);
     kap_free(r);
 }
 
@@ -170,42 +170,42 @@ static void write_hello(const struct kap_api *api, struct kap_buf *out)
     kap_buf_adds(out, "\n\n");
 }
 
-static void follow(void *ctx, struct kap_request *rq)
+static void open_stream(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_changes *c = api->changes;
     struct reader *r = KAP_NEW(struct reader);
-    *r = (struct reader){ .c = c, .rq = rq };
-    write_hello(api, &r->waiting);
+    *r = (struct reader){ .changes = c, .rq = rq };
+    write_hello(api, &r->buffer);
     if (c)
         kap_lock(&c->lock);
-    const bool room = c && c->nreaders < READERS_MAX;
-    if (room) {
+    const bool is_accepted = c && c->nreaders < READERS_MAX;
+    if (is_accepted) {
         r->next = c->readers;
         c->readers = r;
         c->nreaders++;
-        kap_timer_within(&c->timer, SIGN_OF_LIFE_NS);
+        kap_timer_within(&c->timer, KEEP_ALIVE_NS);
     }
     kap_reply_header(rq, "X-Accel-Buffering", "no"); /* nginx passes them on as they come */
     /* before another thread can wake it */
-    if (room)
+    if (is_accepted)
         kap_reply_stream(rq, 200,
                          &(struct kap_stream){ .ctx = r,
                                                .size = UINT64_MAX,
                                                .content_type = "text/event-stream",
                                                .read = read_events,
-                                               .done = done_reading });
+                                               .done = remove_reader });
     if (c)
         kap_unlock(&c->lock);
-    if (room)
+    if (is_accepted)
         return;
-    kap_buf_done(&r->waiting);
+    kap_buf_done(&r->buffer);
     kap_free(r);
     kap_reply_error(rq, 503, "too many pages follow the changes here");
 }
 
 const struct kap_route kap_routes_changes[] = {
-    { "GET", "/changes", follow, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0 },
+    { "GET", "/changes", open_stream, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0 },
     { 0 },
 };
 
@@ -215,7 +215,7 @@ struct kap_changes *kap_changes_new(void)
 {
     struct kap_changes *c = KAP_NEW(struct kap_changes);
     kap_mutex_init(&c->lock, "console/changes");
-    kap_timer_start(&c->timer, "changes", report, c, KAP_TIMER_IDLE);
+    kap_timer_start(&c->timer, "changes", on_timer, c, KAP_TIMER_IDLE);
     return c;
 }
 

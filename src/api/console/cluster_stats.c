@@ -24,17 +24,17 @@
 
 #include <jansson.h>
 
-enum { NAMED = 3 };
+enum { NAMED_HANDLERS_MAX = 3 };
 
 /* --- this member --- */
 
 /* Rates cover the time since the previous request, a second at least. */
 struct rates {
     int64_t at_ns, points;
-    double cpu_s, points_a_second, cpu;
+    double cpu_s, points_per_second, cpu;
 };
 
-static struct rates rates_now(const struct kap_api *api, int64_t points, double cpu_s)
+static struct rates sample_rates(const struct kap_api *api, int64_t points, double cpu_s)
 {
     static kap_mutex lock = KAP_MUTEX("console/figures");
     static struct rates latest;
@@ -52,7 +52,7 @@ static struct rates rates_now(const struct kap_api *api, int64_t points, double 
     return ret;
 }
 
-struct counting {
+struct delivery_counts {
     const struct kap_api *api;
     const char *self;
     int64_t topics, delivering, waiting;
@@ -61,7 +61,7 @@ struct counting {
 
 static void count_topic(void *ctx, const struct kap_topic_stats *t)
 {
-    struct counting *c = ctx;
+    struct delivery_counts *c = ctx;
     kap_uuid first[1];
     c->topics++;
     c->delivering += kap_cluster_list_topic_members(c->api->cluster, t->topic, first, 1) &&
@@ -70,24 +70,24 @@ static void count_topic(void *ctx, const struct kap_topic_stats *t)
 
 static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
-    struct counting *c = ctx;
+    struct delivery_counts *c = ctx;
     json_t *handler = json_stringn(s->handler.p, s->handler.n);
     size_t i = 0;
     c->waiting += (int64_t)s->waiting;
     while (i < json_array_size(c->handlers) && !json_equal(json_array_get(c->handlers, i), handler))
         i++;
-    if (s->waiting && i == json_array_size(c->handlers) && i < NAMED)
+    if (s->waiting && i == json_array_size(c->handlers) && i < NAMED_HANDLERS_MAX)
         json_array_append(c->handlers, handler);
     json_decref(handler);
 }
 
 /* Agents write every ten seconds or every minute: the last minute says more than the moment. Whole numbers are enough for the curve, and
  * short. */
-static void write_points(const struct kap_api *api, double a_second, struct kap_json *j)
+static void write_points(const struct kap_api *api, double recent_rate, struct kap_json *j)
 {
     double v[KAP_CURVE_POINTS];
     const size_t n = kap_point_rate_read(api->point_rate, v);
-    kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
+    kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : recent_rate);
     kap_json_key(j, "points-per-second-hour");
     kap_json_array(j);
     for (size_t i = 0; i < n; i++)
@@ -95,22 +95,22 @@ static void write_points(const struct kap_api *api, double a_second, struct kap_
     kap_json_array_end(j);
 }
 
-static void write_figures(const struct kap_api *api, const char *self, struct kap_json *j)
+static void write_stats(const struct kap_api *api, const char *self, struct kap_json *j)
 {
     struct kap_engine_stats engine;
     struct kap_process_stats process;
-    struct counting c = { .api = api, .self = self, .handlers = json_array() };
+    struct delivery_counts c = { .api = api, .self = self, .handlers = json_array() };
     const struct kap_task_counts tasks = kap_tasks_count(api->tasks);
     KAP_AUTO_BUF struct kap_buf uptime = { 0 };
     kap_engine_stats(api->engine, &engine);
-    kap_process_stats(&process);
-    const struct rates rates = rates_now(api, engine.points, process.cpu_s);
+    kap_process_read_stats(&process);
+    const struct rates rates = sample_rates(api, engine.points, process.cpu_s);
     kap_topics_each_stats(api->topics, count_topic, &c);
     kap_alerts_each_stuck_handler(api->alerts, count_waiting, &c);
     kap_duration_format_go(&uptime, (int64_t)kap_api_uptime_s(api) * KAP_S);
     kap_json_key(j, "figures");
     kap_json_object(j);
-    write_points(api, rates.points_a_second, j);
+    write_points(api, rates.points_per_second, j);
     kap_json_member_i64(j, "points", engine.points);
     kap_json_member_i64(j, "series", (int64_t)engine.series);
     kap_json_member_i64(j, "tasks", (int64_t)tasks.enabled);
@@ -128,13 +128,13 @@ static void write_figures(const struct kap_api *api, const char *self, struct ka
     kap_json_member_f64(j, "cpu", rates.cpu);
     kap_json_member_i64(j, "memory-bytes", process.memory_bytes);
     kap_json_member_str(j, "uptime", kap_buf_str(&uptime));
-    if (engine.came_ns)
-        kap_json_member_time(j, "last-point", engine.came_ns);
+    if (engine.last_arrival_ns)
+        kap_json_member_time(j, "last-point", engine.last_arrival_ns);
     kap_json_object_end(j);
 }
 
 /* What others compare with what they see: whom it reaches, and how many alerts are open. */
-static void add_view(const struct kap_api *api, json_t *own)
+static void add_local_observations(const struct kap_api *api, json_t *own)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -149,13 +149,13 @@ static void add_view(const struct kap_api *api, json_t *own)
     if (alert_select(api, &all, arena, &s, NULL) != KAP_OK)
         return;
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
-        json_object_set_new(
-            open, kap_level_name((enum kap_level)l),
-            json_integer((json_int_t)s.counts[KAP_ALERT_FREE][l] + (json_int_t)s.counts[KAP_ALERT_TAKEN][l]));
+        json_object_set_new(open, kap_level_name((enum kap_level)l),
+                            json_integer((json_int_t)s.counts[KAP_ALERT_UNACKNOWLEDGED][l] +
+                                         (json_int_t)s.counts[KAP_ALERT_ACKNOWLEDGED][l]));
     alert_select_done(&s);
 }
 
-static json_t *own_figures(const struct kap_api *api, const char *self)
+static json_t *get_own_stats(const struct kap_api *api, const char *self)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -164,11 +164,11 @@ static json_t *own_figures(const struct kap_api *api, const char *self)
     kap_json_member_str(&j, "name", api->hostname);
     kap_json_member_cstr(&j, "version", KAP_VERSION);
     kap_json_member_bool(&j, "answers", true);
-    write_figures(api, self, &j);
+    write_stats(api, self, &j);
     kap_json_object_end(&j);
     json_t *own = kap_json_tree_done(&j);
     kap_problems_set_sentences(own);
-    add_view(api, own);
+    add_local_observations(api, own);
     return own;
 }
 
@@ -188,7 +188,7 @@ static void add_member(void *ctx, const struct kap_listed_member *m)
 }
 
 /* NULL: it has not answered. The caller's. */
-static json_t *their_figures(const struct kap_member_responses *all, const char *member)
+static json_t *find_member_stats(const struct kap_member_responses *all, const char *member)
 {
     for (size_t i = 0; i < all->n; i++)
         if (strcmp(all->v[i].member, member) == 0)
@@ -197,16 +197,16 @@ static json_t *their_figures(const struct kap_member_responses *all, const char 
 }
 
 /* When the member went away, by this member's log. */
-struct leaving {
+struct departure_search {
     const char *member;
     int64_t at_ns; /* 0: the log does not know yet */
     bool done;
 };
 
 /* The newest line comes first. Once the member was alive again, older lines are about earlier outages. */
-static bool find_leaving(void *ctx, const struct kap_history_note *n)
+static bool find_departure(void *ctx, const struct kap_history_note *n)
 {
-    struct leaving *l = ctx;
+    struct departure_search *l = ctx;
     const bool is_alive = kap_str_is(n->text, "member is alive");
     if (!is_alive && !kap_str_is(n->text, "member has failed") && !kap_str_is(n->text, "member has left"))
         return true;
@@ -220,38 +220,38 @@ static bool find_leaving(void *ctx, const struct kap_history_note *n)
     return !l->done;
 }
 
-static json_t *away_since(const struct kap_api *api, const char *member)
+static json_t *get_away_since(const struct kap_api *api, const char *member)
 {
-    struct leaving l = { .member = member };
+    struct departure_search l = { .member = member };
     struct kap_json_tree tree;
     struct kap_json j;
-    kap_history_read_notes(api->history, find_leaving, &l);
+    kap_history_read_notes(api->history, find_departure, &l);
     kap_json_tree_init(&j, &tree);
     kap_json_time(&j, l.at_ns ? l.at_ns : kap_clock_wall(api->clock));
     return kap_json_tree_done(&j);
 }
 
 /* Of one that is away, what it said last: name, version and figures. */
-static void recall(const struct kap_api *api, const char *id, json_t *m, const json_t *figures)
+static void apply_stats_cache(const struct kap_api *api, const char *id, json_t *m, const json_t *stats)
 {
     static kap_mutex lock = KAP_MUTEX("console/figures");
-    static json_t *known; /* by ID */
+    static json_t *cache; /* by ID */
     kap_lock(&lock);
-    if (!known)
-        known = json_object();
-    json_t *k = json_object_get(known, id);
-    if (!k || (figures && json_object_get(k, "away-since"))) {
-        k = json_object();
-        json_object_set_new(known, id, k);
+    if (!cache)
+        cache = json_object();
+    json_t *cached = json_object_get(cache, id);
+    if (!cached || (stats && json_object_get(cached, "away-since"))) {
+        cached = json_object();
+        json_object_set_new(cache, id, cached);
     }
-    if (figures) {
-        json_object_set_new(k, "name", json_deep_copy(json_object_get(figures, "name")));
-        json_object_set_new(k, "version", json_deep_copy(json_object_get(figures, "version")));
-        json_object_set_new(k, "last", json_deep_copy(json_object_get(figures, "figures")));
+    if (stats) {
+        json_object_set_new(cached, "name", json_deep_copy(json_object_get(stats, "name")));
+        json_object_set_new(cached, "version", json_deep_copy(json_object_get(stats, "version")));
+        json_object_set_new(cached, "last", json_deep_copy(json_object_get(stats, "figures")));
     } else {
-        if (!json_object_get(k, "away-since"))
-            json_object_set_new(k, "away-since", away_since(api, id));
-        json_t *copy = json_deep_copy(k);
+        if (!json_object_get(cached, "away-since"))
+            json_object_set_new(cached, "away-since", get_away_since(api, id));
+        json_t *copy = json_deep_copy(cached);
         json_object_update(m, copy);
         json_decref(copy);
     }
@@ -259,35 +259,35 @@ static void recall(const struct kap_api *api, const char *id, json_t *m, const j
 }
 
 /* How many changes of definitions the others are not known to have. */
-static void add_behind(const struct kap_api *api, json_t *members)
+static void add_definitions_behind(const struct kap_api *api, json_t *members)
 {
     struct kap_json_tree tree;
     struct kap_json j;
-    json_t *m, *known;
+    json_t *m, *member_status;
     size_t i, k;
     kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
     kap_cluster_write_status(api->cluster, &j);
     kap_json_object_end(&j);
     json_t *status = kap_json_tree_done(&j);
-    json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, known)
+    json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, member_status)
     {
-        json_t *behind = json_object_get(known, "definitions-behind");
-        if (behind && json_equal(json_object_get(known, "id"), json_object_get(m, "id")))
+        json_t *behind = json_object_get(member_status, "definitions-behind");
+        if (behind && json_equal(json_object_get(member_status, "id"), json_object_get(m, "id")))
             json_object_set(m, "definitions-behind", behind);
     }
     json_decref(status);
 }
 
-static void show_figures(void *ctx, struct kap_request *rq)
+static void show_stats(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     kap_uuid cluster = "", self = "";
-    json_t *answer = json_object(), *members = json_array(), *m;
+    json_t *response = json_object(), *members = json_array(), *m;
     size_t i;
     kap_cluster_get_ids(api->cluster, cluster, self);
-    if (kap_request_is_inner(rq))
-        json_array_append_new(members, own_figures(api, self));
+    if (kap_request_is_from_member(rq))
+        json_array_append_new(members, get_own_stats(api, self));
     else
         kap_cluster_each_member(api->cluster, add_member, &(struct listing){ .members = members });
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(
@@ -298,33 +298,33 @@ static void show_figures(void *ctx, struct kap_request *rq)
         if (!id)
             break;
         const bool is_self = strcmp(id, self) == 0;
-        const bool lives = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
-        json_t *figures = is_self ? own_figures(api, self) : lives ? their_figures(&others, id) : NULL;
+        const bool is_alive = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
+        json_t *stats = is_self ? get_own_stats(api, self) : is_alive ? find_member_stats(&others, id) : NULL;
         if (!is_self)
-            recall(api, id, m, figures);
-        json_object_update(m, figures);
+            apply_stats_cache(api, id, m, stats);
+        json_object_update(m, stats);
         json_object_set_new(m, "asked", json_boolean(is_self));
-        json_decref(figures);
+        json_decref(stats);
     }
-    if (!kap_request_is_inner(rq))
-        add_behind(api, members);
-    json_object_set_new(answer, "members", members);
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    if (!kap_request_is_from_member(rq))
+        add_definitions_behind(api, members);
+    json_object_set_new(response, "members", members);
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 /* --- the log --- */
 
-struct notes {
+struct log_page {
     struct kap_json j;
     kap_uuid self;
     struct kap_str name;
-    size_t n, most;
+    size_t n, limit;
     bool only_events;
 };
 
 /* The lines of the log that tell an operator about the members, and not about the protocols. */
-static bool is_event(const struct kap_history_note *n)
+static bool is_operator_event(const struct kap_history_note *n)
 {
     static const char *const texts[] = {
         "started",         "member is listed", "member is not listed any more",
@@ -336,12 +336,12 @@ static bool is_event(const struct kap_history_note *n)
     return kap_str_is(n->level, "warn") || kap_str_is(n->level, "error");
 }
 
-static bool add_note(void *ctx, const struct kap_history_note *n)
+static bool add_log_line(void *ctx, const struct kap_history_note *n)
 {
-    struct notes *l = ctx;
-    if (l->only_events && !is_event(n))
+    struct log_page *l = ctx;
+    if (l->only_events && !is_operator_event(n))
         return true;
-    if (l->n++ >= l->most)
+    if (l->n++ >= l->limit)
         return false;
     kap_json_object(&l->j);
     kap_json_member_time(&l->j, "time", n->at_ns);
@@ -358,12 +358,12 @@ static bool add_note(void *ctx, const struct kap_history_note *n)
 static void show_log(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    struct kap_merged_list g = { .list = "entries", .time = "time" };
+    struct kap_merged_list merge = { .list_key = "entries", .time_key = "time" };
     struct kap_json_tree tree;
     kap_uuid cluster;
-    if (!kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g))
+    if (!kap_merged_list_read_page(rq, KAP_HISTORY_PAGE, &merge))
         return;
-    struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
+    struct log_page l = { .name = api->hostname, .limit = merge.offset + merge.limit };
     if (!kap_query_word(rq, "events", "false", "true", &l.only_events))
         return;
     kap_cluster_get_ids(api->cluster, cluster, l.self);
@@ -371,18 +371,18 @@ static void show_log(void *ctx, struct kap_request *rq)
     kap_json_object(&l.j);
     kap_json_key(&l.j, "entries");
     kap_json_array(&l.j);
-    kap_history_read_notes(api->history, add_note, &l);
+    kap_history_read_notes(api->history, add_log_line, &l);
     kap_json_array_end(&l.j);
     kap_json_object_end(&l.j);
-    json_t *answer = kap_json_tree_done(&l.j);
-    kap_merged_list(api, rq, &g, answer);
-    json_object_del(answer, "total");
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    json_t *response = kap_json_tree_done(&l.j);
+    kap_merged_list_merge_page(api, rq, &merge, response);
+    json_object_del(response, "total");
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 const struct kap_route kap_routes_cluster_stats[] = {
-    { "GET", "/cluster/figures", show_figures, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/cluster/figures", show_stats, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "GET", "/cluster/log", show_log, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "events offset limit" },
     { 0 },
 };

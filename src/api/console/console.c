@@ -15,14 +15,14 @@
 
 enum { POLICY_BYTES = 1500 }; /* with the addresses of members */
 
-static bool accepts(const struct kap_request *rq, const char *header, const char *what)
+static bool header_contains(const struct kap_request *rq, const char *header, const char *what)
 {
     const char *value = kap_request_header(rq, header);
     return value && strstr(value, what);
 }
 
 /* The address of an alert asks for it, that of the list for its filter: without a script there is as much to see. */
-static void first_rows(const struct kap_api *api, struct kap_request *rq, const char *root, struct kap_buf *out)
+static void write_alert_list(const struct kap_api *api, struct kap_request *rq, const char *root, struct kap_buf *out)
 {
     struct kap_alert_query q = { .state = KAP_STR("free,taken,ended"), .fold = KAP_STR("incident") };
     struct kap_alert_list list;
@@ -39,17 +39,17 @@ static void first_rows(const struct kap_api *api, struct kap_request *rq, const 
                                             slash + 1));
         q.fold = KAP_STR("");
     }
-    const char *nothing = q.filter.n || q.level.n                   ? "No open alert fits"
-                          : kap_tasks_count(api->tasks).enabled > 0 ? "Nothing is wrong"
-                                                                    : "No task runs: alerts cannot come";
+    const char *empty_text = q.filter.n || q.level.n                   ? "No open alert fits"
+                             : kap_tasks_count(api->tasks).enabled > 0 ? "Nothing is wrong"
+                                                                       : "No task runs: alerts cannot come";
     if (kap_alert_list(api, &q, kap_request_arena(rq), &list, &err) == KAP_OK)
-        kap_console_list(out, &list, root, nothing, kap_clock_wall(api->clock));
+        kap_console_write_list(out, &list, root, empty_text, kap_clock_wall(api->clock));
     else
         kap_buf_adds(out, "<noscript><p>This page needs JavaScript.</p></noscript>");
 }
 
 /* The page may also ask the other members, to show whether they see the same, and when this one does not reach them. */
-static void add_source(void *ctx, const struct kap_listed_member *m)
+static void allow_member_address(void *ctx, const struct kap_listed_member *m)
 {
     struct kap_buf *policy = ctx;
     for (size_t i = 0; i < m->api_address.n; i++)
@@ -59,19 +59,19 @@ static void add_source(void *ctx, const struct kap_listed_member *m)
         kap_buf_addf(policy, " %.*s", KAP_STR_ARG(m->api_address));
 }
 
-static void reply_policy(const struct kap_api *api, struct kap_request *rq, bool reads)
+static void set_policy_header(const struct kap_api *api, struct kap_request *rq, bool may_read)
 {
     KAP_AUTO_BUF struct kap_buf policy = { 0 };
     kap_buf_adds(&policy, kap_console_page.policy);
     if (kap_console_page.nscripts)
         kap_buf_adds(&policy, "; connect-src 'self'");
-    if (kap_console_page.nscripts && reads)
-        kap_cluster_each_member(api->cluster, add_source, &policy);
+    if (kap_console_page.nscripts && may_read)
+        kap_cluster_each_member(api->cluster, allow_member_address, &policy);
     kap_reply_header(rq, "Content-Security-Policy", policy.p);
 }
 
 /* From where the page is to its root, which may lie below a path of a reverse proxy. */
-static const char *up(size_t depth, struct kap_arena *arena)
+static const char *make_parent_path(size_t depth, struct kap_arena *arena)
 {
     const char *root = "./";
     while (depth-- > 0)
@@ -81,77 +81,78 @@ static const char *up(size_t depth, struct kap_arena *arena)
 
 /* The address of an event contains slashes of its ID if a user typed it, or if nginx has unescaped it: one of two
  * addresses is that of the script. */
-static const char *write_script(const struct kap_request *rq, struct kap_arena *arena, struct kap_buf *out)
+static const char *write_script_address(const struct kap_request *rq, struct kap_arena *arena, struct kap_buf *out)
 {
     enum { DEEPEST = 2 }; /* /alerts/TOPIC/EVENT */
     const char *name = kap_console_page.nscripts ? kap_console_page.scripts[0].name : NULL, *p = kap_request_target(rq);
     size_t depth = 0;
     for (p += *p == '/'; *p && *p != '?'; p++)
         depth += *p == '/';
-    const char *root = up(KAP_MIN(depth, (size_t)DEEPEST), arena);
+    const char *root = make_parent_path(KAP_MIN(depth, (size_t)DEEPEST), arena);
     if (name)
         kap_buf_addf(out, "%sconsole/%s", root, name);
     if (name && depth > DEEPEST)
-        kap_buf_addf(out, "\"></script>\n<script type=\"module\" src=\"%sconsole/%s", up(depth, arena), name);
+        kap_buf_addf(out, "\"></script>\n<script type=\"module\" src=\"%sconsole/%s", make_parent_path(depth, arena),
+                     name);
     return root;
 }
 
 /* The browser fetches the imports of the first script together with it, not after it. */
-static void preload(struct kap_request *rq, const char *root)
+static void set_preload_header(struct kap_request *rq, const char *root)
 {
     KAP_AUTO_BUF struct kap_buf links = { 0 };
     for (size_t i = 1; i < kap_console_page.nscripts; i++)
-        if (kap_console_page.scripts[i].first)
+        if (kap_console_page.scripts[i].should_preload)
             kap_buf_addf(&links, "%s<%sconsole/%s>; rel=\"modulepreload\"", links.n ? ", " : "", root,
                          kap_console_page.scripts[i].name);
     if (links.n)
         kap_reply_header(rq, "Link", links.p);
 }
 
-static void page(void *ctx, struct kap_request *rq)
+static void serve_page(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_buf *out = kap_request_out(rq);
-    const bool reads = kap_request_has_permission(rq, KAP_PERMIT_READ);
+    const bool may_read = kap_request_has_permission(rq, KAP_PERMIT_READ);
     const char *refusal = kap_request_refusal(rq);
-    const bool unknown = kap_request_flags(rq) & KAP_ROUTE_NO_PAGE && kap_request_tail(rq).n;
-    if (!accepts(rq, "Accept", "text/html")) {
+    const bool is_unknown_page = kap_request_flags(rq) & KAP_ROUTE_NO_PAGE && kap_request_tail(rq).n;
+    if (!header_contains(rq, "Accept", "text/html")) {
         kap_reply_error(rq, refusal ? 401 : 404, "%s", refusal ? refusal : "Not Found");
         return;
     }
     kap_buf_adds(out, kap_console_page.start);
-    const char *root = write_script(rq, kap_request_arena(rq), out);
+    const char *root = write_script_address(rq, kap_request_arena(rq), out);
     kap_buf_adds(out, kap_console_page.before);
-    if (unknown)
+    if (is_unknown_page)
         kap_buf_adds(out, "<main><h1>There is no page at this address</h1></main>");
-    else if (reads)
-        first_rows(api, rq, root, out);
+    else if (may_read)
+        write_alert_list(api, rq, root, out);
     else
         kap_buf_addf(out, "%s<noscript><p>To sign in needs JavaScript.</p></noscript>",
                      refusal ? "<p role=\"alert\">The name, password or token that came with this request is wrong.</p>"
                              : "");
     kap_buf_adds(out, kap_console_page.after);
-    reply_policy(api, rq, reads);
-    preload(rq, root);
+    set_policy_header(api, rq, may_read);
+    set_preload_header(rq, root);
     kap_reply_header(rq, "X-Content-Type-Options", "nosniff");
     kap_reply_header(rq, "Referrer-Policy", "no-referrer");
     kap_reply_header(rq, "Cache-Control", "private, no-cache");
     kap_reply_header(rq, "Vary", "Accept, Accept-Encoding, Cookie");
-    kap_reply_body(rq, refusal ? 401 : unknown ? 404 : 200, "text/html; charset=utf-8");
+    kap_reply_body(rq, refusal ? 401 : is_unknown_page ? 404 : 200, "text/html; charset=utf-8");
 }
 
 /* For clients that do not accept gzip. */
-static bool unpack(const struct kap_console_script *s, struct kap_buf *out)
+static bool decompress_script(const struct kap_console_script *s, struct kap_buf *out)
 {
     z_stream z = { .next_in = (Bytef *)(uintptr_t)s->bytes,
                    .avail_in = (uInt)s->n,
-                   .next_out = (Bytef *)kap_buf_reserve(out, s->unpacked),
-                   .avail_out = (uInt)s->unpacked };
+                   .next_out = (Bytef *)kap_buf_reserve(out, s->uncompressed_n),
+                   .avail_out = (uInt)s->uncompressed_n };
     if (inflateInit2(&z, 16 + MAX_WBITS) != Z_OK)
         return false;
     const bool good = inflate(&z, Z_FINISH) == Z_STREAM_END;
     inflateEnd(&z);
-    out->n += s->unpacked - z.avail_out;
+    out->n += s->uncompressed_n - z.avail_out;
     return good;
 }
 
@@ -163,7 +164,7 @@ static const struct kap_console_script *find_script(struct kap_str name)
     return NULL;
 }
 
-static void script(void *ctx, struct kap_request *rq)
+static void serve_script(void *ctx, struct kap_request *rq)
 {
     struct kap_buf *out = kap_request_out(rq);
     const struct kap_console_script *s = find_script(kap_request_tail(rq));
@@ -171,10 +172,10 @@ static void script(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 404, "Not Found");
         return;
     }
-    if (accepts(rq, "Accept-Encoding", "gzip")) {
+    if (header_contains(rq, "Accept-Encoding", "gzip")) {
         kap_buf_addn(out, s->bytes, s->n);
         kap_reply_header(rq, "Content-Encoding", "gzip");
-    } else if (!unpack(s, out)) {
+    } else if (!decompress_script(s, out)) {
         kap_reply_error(rq, 500, "the script cannot be unpacked");
         return;
     }
@@ -186,23 +187,23 @@ static void script(void *ctx, struct kap_request *rq)
 
 /* The page asks for a login itself. */
 static const struct kap_route routes[] = {
-    { "GET", "//", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_PAGE, 0, "*" },
-    { "GET", "//alerts/", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//silences", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//silences/new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//timeline", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//tasks", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//tasks/", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//deliveries", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//oncall", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//account", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//cluster", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
-    { "GET", "//console/", script, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE | KAP_ROUTE_NO_GZIP, 0 },
+    { "GET", "//", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_PAGE, 0, "*" },
+    { "GET", "//alerts/", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//silences", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//silences/new", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//timeline", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//tasks", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//tasks/", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//new", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//deliveries", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//oncall", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//account", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//cluster", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//console/", serve_script, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE | KAP_ROUTE_NO_GZIP, 0 },
     { 0 },
 };
 
-void kap_console_routes(struct kap_httpd *h, const struct kap_api *api)
+void kap_console_add_routes(struct kap_httpd *h, const struct kap_api *api)
 {
     kap_httpd_add(h, routes, (void *)(uintptr_t)api);
 }

@@ -5,6 +5,6 @@
 #include "api/v1/api.h"
 
 /* Adds its routes, which stand at the root. `api` is borrowed. */
-void kap_console_routes(struct kap_httpd *h, const struct kap_api *api);
+void kap_console_add_routes(struct kap_httpd *h, const struct kap_api *api);
 
 #endif

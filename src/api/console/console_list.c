@@ -8,7 +8,7 @@
 enum { MESSAGE_BYTES = 160 }; /* the first answer is to be small; the script shows the rest */
 
 /* A shape for each level, so that colour is never alone. */
-static void mark(struct kap_buf *out, enum kap_level level)
+static void write_level_icon(struct kap_buf *out, enum kap_level level)
 {
     static const char *const shapes[] = {
         [KAP_LEVEL_OK] = "OK\"><circle class=\"f-OK\" cx=\"8\" cy=\"8\" r=\"5\"/>",
@@ -24,29 +24,29 @@ static void mark(struct kap_buf *out, enum kap_level level)
         shapes[level]);
 }
 
-static void who(struct kap_buf *out, const struct kap_alert_row *r, int64_t now_ns)
+static void write_status(struct kap_buf *out, const struct kap_alert_row *r, int64_t now_ns)
 {
     if (r->state == KAP_ALERT_ENDED) {
-        kap_buf_adds(out, r->was == KAP_LEVEL_CRITICAL  ? "critical, "
-                          : r->was == KAP_LEVEL_WARNING ? "warning, "
-                                                        : "info, ");
-        kap_html_span(out, r->ended_ns - r->open_ns);
-    } else if (r->by.n) {
-        kap_html_text(out, r->by);
+        kap_buf_adds(out, r->worst == KAP_LEVEL_CRITICAL  ? "critical, "
+                          : r->worst == KAP_LEVEL_WARNING ? "warning, "
+                                                          : "info, ");
+        kap_html_duration(out, r->ended_ns - r->open_ns);
+    } else if (r->ack_by.n) {
+        kap_html_text(out, r->ack_by);
         kap_buf_adds(out, ", ");
-        kap_html_span(out, now_ns - r->by_ns);
-    } else if (r->told.n) {
-        kap_html_text(out, r->told);
+        kap_html_duration(out, now_ns - r->ack_ns);
+    } else if (r->notified_handler.n) {
+        kap_html_text(out, r->notified_handler);
         kap_buf_adds(out, ", ");
-        kap_html_span(out, now_ns - r->told_ns);
+        kap_html_duration(out, now_ns - r->notified_ns);
         kap_buf_adds(out, " ago");
     }
 }
 
-static void row(struct kap_buf *out, const struct kap_alert_row *r, const char *root, int64_t now_ns)
+static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const char *root, int64_t now_ns)
 {
     kap_buf_adds(out, "<li class=\"row\">");
-    mark(out, r->level);
+    write_level_icon(out, r->level);
     kap_buf_addf(out, "<a class=\"id%s\" href=\"", r->incident.n ? " both" : "");
     if (r->incident.n) {
         kap_buf_addf(out, "%s?fold=", root);
@@ -58,7 +58,7 @@ static void row(struct kap_buf *out, const struct kap_alert_row *r, const char *
         kap_url_escape_part(out, r->id);
     }
     kap_buf_adds(out, "\">");
-    kap_html_text(out, r->incident.n ? r->name : kap_utf8_cut(r->id, MESSAGE_BYTES));
+    kap_html_text(out, r->incident.n ? r->incident_name : kap_utf8_cut(r->id, MESSAGE_BYTES));
     kap_buf_adds(out, "</a>");
     if (!r->incident.n) {
         kap_buf_adds(out, "<span class=\"msg\">");
@@ -66,14 +66,14 @@ static void row(struct kap_buf *out, const struct kap_alert_row *r, const char *
         kap_buf_adds(out, "</span>");
     }
     kap_buf_adds(out, "<span class=\"spark\"></span><span class=\"num\">");
-    kap_html_span(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->level_ns));
+    kap_html_duration(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->level_ns));
     kap_buf_adds(out, "</span><span class=\"who\">");
-    who(out, r, now_ns);
+    write_status(out, r, now_ns);
     kap_buf_adds(out, "</span></li>");
 }
 
 /* Rows, or alerts where there are more rows than these. */
-static size_t how_many(const struct kap_alert_list *list, enum kap_alert_state state, enum kap_level level)
+static size_t count_rows(const struct kap_alert_list *list, enum kap_alert_state state, enum kap_level level)
 {
     size_t n = 0;
     if (list->total > list->n)
@@ -84,43 +84,43 @@ static size_t how_many(const struct kap_alert_list *list, enum kap_alert_state s
 }
 
 /* "3 critical alerts, 2 not acknowledged", with the words of web/src/verdict.ts. */
-static void verdict(struct kap_buf *out, const struct kap_alert_list *list, const char *nothing)
+static void write_headline(struct kap_buf *out, const struct kap_alert_list *list, const char *empty_text)
 {
     static const char *const names[] = { "", "notice", "warning", "critical alert" };
-    size_t all = 0, nobody = 0;
+    size_t all = 0, unacknowledged = 0;
     enum kap_level worst = KAP_LEVEL_CRITICAL;
     for (; worst > KAP_LEVEL_OK; worst--) {
-        nobody = how_many(list, KAP_ALERT_FREE, worst);
-        all = nobody + how_many(list, KAP_ALERT_TAKEN, worst);
+        unacknowledged = count_rows(list, KAP_ALERT_UNACKNOWLEDGED, worst);
+        all = unacknowledged + count_rows(list, KAP_ALERT_ACKNOWLEDGED, worst);
         if (all)
             break;
     }
     if (all == 0) {
-        kap_buf_adds(out, nothing);
+        kap_buf_adds(out, empty_text);
         return;
     }
     kap_buf_addf(out, "%zu %s%s, ", all, names[worst], all == 1 ? "" : "s");
-    if (nobody && nobody < all)
-        kap_buf_addf(out, "%zu ", nobody);
-    kap_buf_adds(out, nobody ? "not acknowledged" : "acknowledged");
+    if (unacknowledged && unacknowledged < all)
+        kap_buf_addf(out, "%zu ", unacknowledged);
+    kap_buf_adds(out, unacknowledged ? "not acknowledged" : "acknowledged");
 }
 
-void kap_console_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root, const char *nothing,
-                      int64_t now_ns)
+void kap_console_write_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root,
+                            const char *empty_text, int64_t now_ns)
 {
-    static const char *const sections[] = { [KAP_ALERT_FREE] = "Not acknowledged",
-                                            [KAP_ALERT_TAKEN] = "Acknowledged",
+    static const char *const sections[] = { [KAP_ALERT_UNACKNOWLEDGED] = "Not acknowledged",
+                                            [KAP_ALERT_ACKNOWLEDGED] = "Acknowledged",
                                             [KAP_ALERT_ENDED] = "OK again",
                                             [KAP_ALERT_SILENCED] = "Silenced" };
     kap_buf_adds(out, "<main><div class=\"verdict\"><h1>");
-    verdict(out, list, nothing);
+    write_headline(out, list, empty_text);
     kap_buf_adds(out, "</h1></div>");
     for (size_t i = 0; i < list->n; i++) {
         const struct kap_alert_row *r = &list->rows[i];
         if (i == 0 || r->state != list->rows[i - 1].state)
             kap_buf_addf(out, "%s<div class=\"sec\"><h2>%s</h2></div><ul class=\"rows\">", i ? "</ul>" : "",
                          sections[r->state]);
-        row(out, r, root, now_ns);
+        write_row(out, r, root, now_ns);
     }
     kap_buf_addf(out, "%s", list->n ? "</ul>" : "");
     if (list->total > list->n)

@@ -6,7 +6,7 @@
 #include "api/console/alert_list.h"
 
 /* `nothing`: what an empty list means. */
-void kap_console_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root, const char *nothing,
-                      int64_t now_ns);
+void kap_console_write_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root,
+                            const char *empty_text, int64_t now_ns);
 
 #endif

@@ -8,8 +8,8 @@
 struct kap_console_script {
     const char *name;           /* contains a hash of the text */
     const unsigned char *bytes; /* packed with gzip */
-    size_t n, unpacked;         /* sizes in bytes */
-    bool first;                 /* the first view needs it */
+    size_t n, uncompressed_n;   /* sizes in bytes */
+    bool should_preload;        /* the first view needs it */
 };
 
 struct kap_console_page {

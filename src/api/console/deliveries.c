@@ -19,10 +19,10 @@
 
 #include <stdlib.h>
 
-enum { SLOW_S = 5, SHOWN_MAX = 10000 };
+enum { SLOW_S = 5, PENDING_SHOWN_MAX = 10000 };
 
 /* The end of an attempt: duration, status, answer, error. */
-static void write_last(struct kap_json *j, const struct kap_attempt_result *l)
+static void write_attempt_result(struct kap_json *j, const struct kap_attempt_result *l)
 {
     KAP_AUTO_BUF struct kap_buf took = { 0 };
     kap_duration_format_go(&took, l->took_ns / KAP_MS * KAP_MS);
@@ -52,15 +52,17 @@ static void begin_delivery(struct kap_json *j, const struct kap_recorded_deliver
 
 /* --- deliveries under way: as stock clients know them --- */
 
-enum { LOOKED_AT = 100000 }; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
+enum {
+    PENDING_SCAN_MAX = 100000
+}; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
 
-struct under_way {
+struct pending_list {
     const struct kap_history_query *q;
     struct kap_json *j;
-    size_t most, n;
+    size_t limit, n;
 };
 
-static bool fits(struct kap_str wanted, struct kap_str text)
+static bool matches_text(struct kap_str wanted, struct kap_str text)
 {
     return wanted.n == 0 || kap_str_eq(wanted, text);
 }
@@ -70,10 +72,10 @@ static void write_pending(void *ctx, const struct kap_delivery_info *i)
     static const char *const states[] = {
         [KAP_DELIVERY_WAITING] = "waiting", [KAP_DELIVERY_RUNNING] = "running", [KAP_DELIVERY_RETRYING] = "retrying"
     };
-    struct under_way *w = ctx;
+    struct pending_list *w = ctx;
     struct kap_json *j = w->j;
-    if (!fits(w->q->topic, i->topic) || !fits(w->q->handler, i->handler) || !fits(w->q->event, i->event) ||
-        w->n++ >= w->most)
+    if (!matches_text(w->q->topic, i->topic) || !matches_text(w->q->handler, i->handler) ||
+        !matches_text(w->q->event, i->event) || w->n++ >= w->limit)
         return;
     const struct kap_recorded_delivery d = { .topic = i->topic,
                                              .handler = i->handler,
@@ -89,18 +91,18 @@ static void write_pending(void *ctx, const struct kap_delivery_info *i)
 }
 
 /* Writes an array of the first `most` deliveries that match. Returns the number of matches. */
-static size_t write_pending_list(struct kap_alerts *a, const struct kap_history_query *q, size_t most,
+static size_t write_pending_list(struct kap_alerts *a, const struct kap_history_query *q, size_t limit,
                                  struct kap_json *j)
 {
     const bool all = !q->topic.n && !q->handler.n && !q->event.n;
-    struct under_way w = { .q = q, .j = j, .most = most };
+    struct pending_list w = { .q = q, .j = j, .limit = limit };
     kap_json_array(j);
-    const size_t n = kap_alerts_each_pending(a, all ? most : LOOKED_AT, write_pending, &w);
+    const size_t n = kap_alerts_each_pending(a, all ? limit : PENDING_SCAN_MAX, write_pending, &w);
     kap_json_array_end(j);
     return all ? n : w.n;
 }
 
-static void list_under_way(const struct kap_api *api, struct kap_request *rq)
+static void reply_pending(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_history_query all = { .topic = KAP_STR(""), .event = KAP_STR(""), .handler = KAP_STR("") };
     struct kap_json j;
@@ -108,7 +110,7 @@ static void list_under_way(const struct kap_api *api, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&j, "deliveries");
-    (void)write_pending_list(api->alerts, &all, SHOWN_MAX, &j);
+    (void)write_pending_list(api->alerts, &all, PENDING_SHOWN_MAX, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     kap_proxy_append_lists(api, rq);
@@ -120,37 +122,37 @@ struct listing {
     struct kap_json j;
     kap_uuid self;
     struct kap_str result;
-    size_t n, most;
-    json_t *letters;
+    size_t n, limit;
+    json_t *dead_letters;
 };
 
-static int64_t time_of(const json_t *letter, const char *key)
+static int64_t get_json_time(const json_t *object, const char *key)
 {
     int64_t ns = 0;
-    return kap_time_parse_rfc3339(kap_json_get_str(letter, key), &ns, NULL) == KAP_OK ? ns : 0;
+    return kap_time_parse_rfc3339(kap_json_get_str(object, key), &ns, NULL) == KAP_OK ? ns : 0;
 }
 
-static bool is_letter_of(const json_t *letter, const struct kap_recorded_delivery *d)
+static bool letter_matches(const json_t *letter, const struct kap_recorded_delivery *d)
 {
     return kap_str_eq(kap_json_get_str(letter, "topic"), d->topic) &&
            kap_str_eq(kap_json_get_str(letter, "event"), d->event) &&
            kap_str_eq(kap_json_get_str(letter, "handler"), d->handler) &&
            kap_str_is(kap_json_get_str(letter, "level"), kap_level_name(d->level)) &&
-           time_of(letter, "event-time") == d->time_ns;
+           get_json_time(letter, "event-time") == d->time_ns;
 }
 
 /* Takes the dead letter that a delivery became out of the list. 0: it was replayed or deleted since, or belongs to a newer delivery of the same
  * event: who sends a dead letter again in vain makes a second delivery of it. */
-static json_int_t take_letter(const struct listing *l, const struct kap_recorded_delivery *d)
+static json_int_t claim_dead_letter(const struct listing *l, const struct kap_recorded_delivery *d)
 {
     const json_t *v;
     size_t i;
-    json_array_foreach(l->letters, i, v)
+    json_array_foreach(l->dead_letters, i, v)
     {
-        if (!is_letter_of(v, d))
+        if (!letter_matches(v, d))
             continue;
         const json_int_t id = kap_json_get_int(v, "id");
-        (void)json_array_remove(l->letters, i);
+        (void)json_array_remove(l->dead_letters, i);
         return id;
     }
     return 0;
@@ -161,13 +163,13 @@ static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
     struct listing *l = ctx;
     struct kap_json *j = &l->j;
     const struct kap_str state = d->sent ? KAP_STR("sent") : KAP_STR("given-up");
-    if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->most)
+    if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->limit)
         return true;
-    const json_int_t letter = d->sent || d->member.n ? 0 : take_letter(l, d);
+    const json_int_t letter = d->sent || d->member.n ? 0 : claim_dead_letter(l, d);
     begin_delivery(j, d, state);
     kap_json_member_str(j, "message", d->message);
     kap_json_member_time(j, "ended", d->last.at_ns);
-    write_last(j, &d->last);
+    write_attempt_result(j, &d->last);
     kap_json_member_str(j, "member", d->member.n ? d->member : kap_str(l->self));
     if (letter)
         kap_json_member_i64(j, "dead-letter", letter);
@@ -175,7 +177,7 @@ static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
-static json_t *dead_letters(const struct kap_api *api)
+static json_t *get_dead_letters(const struct kap_api *api)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -185,24 +187,24 @@ static json_t *dead_letters(const struct kap_api *api)
 }
 
 /* What is under way, in front of what has ended. */
-static void add_under_way(const struct kap_api *api, const struct kap_history_query *q, const struct listing *l,
-                          json_t *answer)
+static void prepend_pending(const struct kap_api *api, const struct kap_history_query *q, const struct listing *l,
+                            json_t *response)
 {
     struct kap_json_tree tree;
     struct kap_json j;
     json_t *v;
     size_t i;
     kap_json_tree_init(&j, &tree);
-    const size_t n = write_pending_list(api->alerts, q, l->most, &j);
+    const size_t n = write_pending_list(api->alerts, q, l->limit, &j);
     json_t *all = kap_json_tree_done(&j);
     json_array_foreach(all, i, v) json_object_set_new(v, "member", json_string(l->self));
-    json_array_extend(all, json_object_get(answer, "deliveries"));
-    json_object_set_new(answer, "deliveries", all);
-    json_object_set_new(answer, "total", json_integer((json_int_t)l->n + (json_int_t)n));
+    json_array_extend(all, json_object_get(response, "deliveries"));
+    json_object_set_new(response, "deliveries", all);
+    json_object_set_new(response, "total", json_integer((json_int_t)l->n + (json_int_t)n));
 }
 
 /* With any parameter of its own: u and p are everybody's. */
-static bool looks_back(const struct kap_request *rq)
+static bool has_own_parameters(const struct kap_request *rq)
 {
     struct kap_str name, value;
     for (size_t i = 0; kap_request_query_at(rq, i, &name, &value); i++)
@@ -214,25 +216,25 @@ static bool looks_back(const struct kap_request *rq)
 static void list_deliveries(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    if (!looks_back(rq)) {
-        list_under_way(api, rq);
+    if (!has_own_parameters(rq)) {
+        reply_pending(api, rq);
         return;
     }
     struct kap_history_query q = { .event = kap_request_query(rq, "event"),
                                    .handler = kap_request_query(rq, "handler"),
                                    .topic = kap_request_query(rq, "topic") };
-    struct kap_merged_list g = { .list = "deliveries", .time = "ended" };
+    struct kap_merged_list merge = { .list_key = "deliveries", .time_key = "ended" };
     struct listing l = { .result = kap_request_query(rq, "result") };
     kap_uuid cluster;
     bool done, body;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g) ||
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_read_page(rq, KAP_HISTORY_PAGE, &merge) ||
         !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
         return;
     kap_cluster_get_ids(api->cluster, cluster, l.self);
-    kap_merged_list_absent(api, rq, &q);
+    kap_merged_list_cover_absent(api, rq, &q);
     struct kap_json_tree tree;
-    l.most = g.offset + g.limit;
-    l.letters = dead_letters(api);
+    l.limit = merge.offset + merge.limit;
+    l.dead_letters = get_dead_letters(api);
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
     kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
@@ -242,17 +244,17 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
-    json_t *answer = kap_json_tree_done(&l.j);
+    json_t *response = kap_json_tree_done(&l.j);
     if (l.result.n == 0)
-        add_under_way(api, &q, &l, answer);
+        prepend_pending(api, &q, &l, response);
     if (body)
-        kap_sent_texts_add(api, &q, json_object_get(answer, "deliveries"));
-    kap_merged_list(api, rq, &g, answer);
+        kap_sent_texts_add(api, &q, json_object_get(response, "deliveries"));
+    kap_merged_list_merge_page(api, rq, &merge, response);
     if (kap_request_is_reader(rq))
-        kap_sent_texts_remove(json_object_get(answer, "deliveries"));
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
-    json_decref(l.letters);
+        kap_sent_texts_remove(json_object_get(response, "deliveries"));
+    kap_reply_tree(rq, response);
+    json_decref(response);
+    json_decref(l.dead_letters);
 }
 
 /* --- handlers --- */
@@ -262,7 +264,7 @@ struct handlers {
     json_int_t dead_letters; /* of all members */
 };
 
-static json_t *entry_of(const struct handlers *h, struct kap_str topic, struct kap_str handler)
+static json_t *ensure_entry(const struct handlers *h, struct kap_str topic, struct kap_str handler)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler));
@@ -277,10 +279,10 @@ static json_t *entry_of(const struct handlers *h, struct kap_str topic, struct k
 
 static void add_defined(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
-    json_object_set_new(entry_of(ctx, topic, id), "kind", json_string(kind));
+    json_object_set_new(ensure_entry(ctx, topic, id), "kind", json_string(kind));
 }
 
-static void set_count(json_t *object, const char *key, uint64_t more)
+static void add_to_count(json_t *object, const char *key, uint64_t more)
 {
     json_object_set_new(object, key, json_integer(json_integer_value(json_object_get(object, key)) + (json_int_t)more));
 }
@@ -294,46 +296,46 @@ static void add_hour(json_t *day, size_t i, uint64_t sent, uint64_t given_up)
     json_t *hour = json_array_get(hours, i);
     json_array_set_new(hour, 0, json_integer(json_integer_value(json_array_get(hour, 0)) + (json_int_t)sent));
     json_array_set_new(hour, 1, json_integer(json_integer_value(json_array_get(hour, 1)) + (json_int_t)given_up));
-    set_count(day, "sent", sent);
-    set_count(day, "given-up", given_up);
+    add_to_count(day, "sent", sent);
+    add_to_count(day, "given-up", given_up);
 }
 
-static void add_fare(void *ctx, const struct kap_handler_health *f)
+static void add_health(void *ctx, const struct kap_handler_health *health)
 {
-    json_t *e = entry_of(ctx, f->topic, f->handler), *day = json_object_get(e, "day");
+    json_t *e = ensure_entry(ctx, health->topic, health->handler), *day = json_object_get(e, "day");
     struct kap_json_tree last;
     struct kap_json j;
     kap_json_tree_init(&j, &last);
     kap_json_object(&j);
-    kap_json_member_time(&j, "time", f->last.at_ns);
-    kap_json_member_i64(&j, "took-ms", f->last.took_ns / KAP_MS);
-    write_last(&j, &f->last);
-    if (f->failing_ns)
-        kap_json_member_time(&j, "failing-since", f->failing_ns);
+    kap_json_member_time(&j, "time", health->last.at_ns);
+    kap_json_member_i64(&j, "took-ms", health->last.took_ns / KAP_MS);
+    write_attempt_result(&j, &health->last);
+    if (health->failing_since_ns)
+        kap_json_member_time(&j, "failing-since", health->failing_since_ns);
     kap_json_object_end(&j);
     json_t *attempt = kap_json_tree_done(&j);
-    if (f->last.at_ns >= time_of(json_object_get(e, "last"), "time"))
+    if (health->last.at_ns >= get_json_time(json_object_get(e, "last"), "time"))
         json_object_set(e, "last", attempt);
     json_decref(attempt);
     for (size_t i = 0; i < KAP_HISTORY_HOURS; i++)
-        add_hour(day, i, f->hours[i].sent, f->hours[i].given_up);
+        add_hour(day, i, health->hours[i].sent, health->hours[i].given_up);
 }
 
 static void add_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
-    set_count(entry_of(ctx, s->topic, s->handler), "waiting", s->waiting);
+    add_to_count(ensure_entry(ctx, s->topic, s->handler), "waiting", s->waiting);
 }
 
 /* What another member knows of the handlers: of the two last answers the later one counts. An event that waits may be
  * known to several members, which have tried it in turn: it counts once. */
-static void add_others(struct handlers *h, const json_t *answer)
+static void merge_member_response(struct handlers *h, const json_t *response)
 {
     const json_t *v;
     size_t i;
-    h->dead_letters += kap_json_get_int(answer, "dead-letters");
-    json_array_foreach(json_object_get(answer, "handlers"), i, v)
+    h->dead_letters += kap_json_get_int(response, "dead-letters");
+    json_array_foreach(json_object_get(response, "handlers"), i, v)
     {
-        json_t *e = entry_of(h, kap_json_get_str(v, "topic"), kap_json_get_str(v, "handler")),
+        json_t *e = ensure_entry(h, kap_json_get_str(v, "topic"), kap_json_get_str(v, "handler")),
                *last = json_object_get(v, "last");
         const json_t *hours = json_object_get(json_object_get(v, "day"), "hours"), *hour;
         size_t k;
@@ -344,7 +346,7 @@ static void add_others(struct handlers *h, const json_t *answer)
                      (uint64_t)json_integer_value(json_array_get(hour, 1)));
         if (!json_object_get(e, "kind") && json_object_get(v, "kind"))
             json_object_set(e, "kind", json_object_get(v, "kind"));
-        if (last && time_of(last, "time") > time_of(json_object_get(e, "last"), "time"))
+        if (last && get_json_time(last, "time") > get_json_time(json_object_get(e, "last"), "time"))
             json_object_set(e, "last", last);
     }
 }
@@ -383,7 +385,7 @@ static bool count_absent_delivery(void *ctx, const struct kap_recorded_delivery 
     }
     h->has_sent |= d->sent;
     if (!h->has_sent)
-        h->health.failing_ns = d->last.at_ns;
+        h->health.failing_since_ns = d->last.at_ns;
     const int64_t hour = d->last.at_ns / KAP_HOUR - all->first_hour;
     if (hour >= 0 && hour < KAP_HISTORY_HOURS) {
         h->health.hours[hour].sent += d->sent;
@@ -395,7 +397,7 @@ static bool count_absent_delivery(void *ctx, const struct kap_recorded_delivery 
 /* What members that are down or removed have delivered, from this member's copies of their history. */
 static void add_absent_members(const struct kap_api *api, struct kap_request *rq, struct handlers *h)
 {
-    if (kap_request_is_inner(rq))
+    if (kap_request_is_from_member(rq))
         return;
     struct absent_deliveries all = { .arena = kap_request_arena(rq),
                                      .handlers = kap_map_new(),
@@ -404,17 +406,17 @@ static void add_absent_members(const struct kap_api *api, struct kap_request *rq
     kap_uuid cluster;
     void *one;
     kap_cluster_get_ids(api->cluster, cluster, all.self);
-    kap_merged_list_absent(api, rq, &q);
+    kap_merged_list_cover_absent(api, rq, &q);
     if (kap_cluster_is_initialized(api->cluster))
         kap_history_read(api->history, &q, &all, NULL, count_absent_delivery);
     for (size_t i = 0; kap_map_next(all.handlers, &i, NULL, &one);)
-        add_fare(h, &((const struct absent_handler *)one)->health);
+        add_health(h, &((const struct absent_handler *)one)->health);
     kap_map_free(all.handlers);
 }
 
 static const char *const states[] = { "failing", "slow", "works", "idle" };
 
-static size_t state_of(const json_t *e)
+static size_t get_state_index(const json_t *e)
 {
     const json_t *last = json_object_get(e, "last");
     if (!last)
@@ -424,17 +426,17 @@ static size_t state_of(const json_t *e)
     return kap_json_get_int(last, "took-ms") > SLOW_S * 1000 ? 1 : 2;
 }
 
-static int worst_first(const void *x, const void *y)
+static int compare_worst_first(const void *x, const void *y)
 {
     const json_t *a = *(json_t *const *)x, *b = *(json_t *const *)y;
-    const size_t s = state_of(a), t = state_of(b);
+    const size_t s = get_state_index(a), t = get_state_index(b);
     if (s != t)
         return s < t ? -1 : 1;
     const int c = kap_str_cmp(kap_json_get_str(a, "handler"), kap_json_get_str(b, "handler"));
     return c ? c : kap_str_cmp(kap_json_get_str(a, "topic"), kap_json_get_str(b, "topic"));
 }
 
-static json_t *sorted(const struct handlers *h, bool is_inner)
+static json_t *make_sorted_list(const struct handlers *h, bool is_inner)
 {
     KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(h->all) + 1);
     json_t *list = json_array(), *e;
@@ -448,10 +450,10 @@ static json_t *sorted(const struct handlers *h, bool is_inner)
             v[i++] = e;
     }
     const size_t n = i;
-    qsort(v, n, sizeof *v, worst_first);
+    qsort(v, n, sizeof *v, compare_worst_first);
     for (i = 0; i < n; i++) {
         json_t *last = json_object_get(v[i], "last");
-        json_object_set_new(v[i], "state", json_string(states[state_of(v[i])]));
+        json_object_set_new(v[i], "state", json_string(states[get_state_index(v[i])]));
         if (json_object_get(last, "failing-since"))
             json_object_set(v[i], "failing-since", json_object_get(last, "failing-since"));
         if (!is_inner) {
@@ -469,18 +471,18 @@ static void list_handlers(void *ctx, struct kap_request *rq)
     struct handlers h = { .all = json_object() };
     h.dead_letters = (json_int_t)kap_alerts_count_dead_letters(api->alerts);
     kap_topics_each_handler(api->topics, add_defined, &h);
-    kap_history_each_handler(api->history, add_fare, &h);
+    kap_history_each_handler(api->history, add_health, &h);
     kap_alerts_each_stuck_handler(api->alerts, add_waiting, &h);
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(
         api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"), KAP_STR(""));
     for (size_t i = 0; i < others.n; i++)
-        add_others(&h, others.v[i].json);
+        merge_member_response(&h, others.v[i].json);
     add_absent_members(api, rq, &h);
-    json_t *answer = json_object();
-    json_object_set_new(answer, "handlers", sorted(&h, kap_request_is_inner(rq)));
-    json_object_set_new(answer, "dead-letters", json_integer(h.dead_letters));
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    json_t *response = json_object();
+    json_object_set_new(response, "handlers", make_sorted_list(&h, kap_request_is_from_member(rq)));
+    json_object_set_new(response, "dead-letters", json_integer(h.dead_letters));
+    kap_reply_tree(rq, response);
+    json_decref(response);
     json_decref(h.all);
 }
 

@@ -17,10 +17,10 @@
 
 #include <jansson.h>
 
-#define MAX_WAITING_BYTES (1 << 20) /* what a slow client misses is left out */
+#define UNSENT_BYTES_MAX (1 << 20) /* what a slow client misses is left out */
 
 /* The task of the path, where it runs; an empty one: answered. */
-static struct kap_str task_here(const struct kap_api *api, struct kap_request *rq)
+static struct kap_str resolve_local_task(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_str id = kap_request_tail(rq);
     if (id.n == 0)
@@ -30,8 +30,8 @@ static struct kap_str task_here(const struct kap_api *api, struct kap_request *r
     return KAP_STR("");
 }
 
-static void not_running(const struct kap_api *api, struct kap_request *rq, struct kap_str id, enum kap_status st,
-                        const struct kap_error *err)
+static void reply_engine_failure(const struct kap_api *api, struct kap_request *rq, struct kap_str id,
+                                 enum kap_status st, const struct kap_error *err)
 {
     if (st != KAP_ENOTFOUND)
         kap_reply_failure(rq, st, err);
@@ -41,21 +41,21 @@ static void not_running(const struct kap_api *api, struct kap_request *rq, struc
         kap_reply_error(rq, 409, "the task does not execute: only one that does has something to show");
 }
 
-static bool asks_why(struct kap_request *rq)
+static bool has_alert_parameters(struct kap_request *rq)
 {
     return kap_request_has_query(rq, "event") || kap_request_has_query(rq, "at") || kap_request_has_query(rq, "node");
 }
 
 /* --- the samples of another member --- */
 
-#define SAMPLED_NS (2 * KAP_HOUR) /* alert nodes have samples of this time */
-#define APART_NS (2 * KAP_MINUTE) /* less is no difference */
-enum { ASKED = 2, MEMBERS = 16 };
+#define SAMPLES_KEPT_NS (2 * KAP_HOUR) /* alert nodes have samples of this time */
+#define TOLERANCE_NS (2 * KAP_MINUTE)  /* less is no difference */
+enum { ASKED_MEMBERS_MAX = 2, TASK_MEMBERS_MAX = 16 };
 
 /* When the samples of an answer begin; INT64_MAX: it has none. */
-static int64_t known_since(struct kap_str answer)
+static int64_t get_samples_start(struct kap_str response)
 {
-    json_t *json = json_loadb(answer.p, answer.n, 0, NULL);
+    json_t *json = json_loadb(response.p, response.n, 0, NULL);
     const json_t *series = json_object_get(json_object_get(json, "why"), "series");
     const char *from = json_string_value(json_object_get(series, "from"));
     int64_t ns;
@@ -70,99 +70,100 @@ static void prefer_older_samples(const struct kap_api *api, struct kap_request *
 {
     struct kap_buf *out = kap_request_out(rq);
     const int64_t now_ns = kap_clock_wall(api->clock);
-    int64_t since_ns = known_since(kap_buf_str(out));
-    kap_uuid members[MEMBERS], cluster, self;
-    if (since_ns < now_ns - SAMPLED_NS + APART_NS || !api->proxy || kap_request_is_inner(rq))
+    int64_t since_ns = get_samples_start(kap_buf_str(out));
+    kap_uuid members[TASK_MEMBERS_MAX], cluster, self;
+    if (since_ns < now_ns - SAMPLES_KEPT_NS + TOLERANCE_NS || !api->proxy || kap_request_is_from_member(rq))
         return;
     kap_cluster_get_ids(api->cluster, cluster, self);
-    const size_t n = kap_cluster_list_task_members(api->cluster, task, members, MEMBERS);
-    for (size_t i = 0, asked = 0; i < n && asked < ASKED; i++) {
-        struct kap_api_response a = { 0 };
+    const size_t n = kap_cluster_list_task_members(api->cluster, task, members, TASK_MEMBERS_MAX);
+    for (size_t i = 0, asked = 0; i < n && asked < ASKED_MEMBERS_MAX; i++) {
+        struct kap_api_response response = { 0 };
         if (strcmp(members[i], self) == 0)
             continue;
         asked++;
-        if (kap_proxy_call_member(api->proxy, members[i], rq, &a, NULL) == KAP_OK && a.status == 200 && !a.streams) {
-            const int64_t theirs_ns = known_since(kap_buf_str(&a.body));
-            if (theirs_ns < since_ns && since_ns - theirs_ns > APART_NS) {
+        if (kap_proxy_call_member(api->proxy, members[i], rq, &response, NULL) == KAP_OK && response.status == 200 &&
+            !response.is_streamed) {
+            const int64_t theirs_ns = get_samples_start(kap_buf_str(&response.body));
+            if (theirs_ns < since_ns && since_ns - theirs_ns > TOLERANCE_NS) {
                 since_ns = theirs_ns;
                 kap_buf_reset(out);
-                kap_buf_add(out, kap_buf_str(&a.body));
+                kap_buf_add(out, kap_buf_str(&response.body));
             }
         }
-        kap_buf_done(&a.body);
+        kap_buf_done(&response.body);
     }
 }
 
-static void explain(void *ctx, struct kap_request *rq)
+static void explain_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_str id = task_here(api, rq);
+    const struct kap_str id = resolve_local_task(api, rq);
     if (id.n == 0)
         return;
     struct kap_json j;
     struct kap_error err;
     const struct kap_str at = kap_request_query(rq, "at");
-    struct kap_explain asked = { .node = kap_request_query(rq, "node"),
+    struct kap_explain query = { .node = kap_request_query(rq, "node"),
                                  .why = { .event = kap_request_query(rq, "event"), .at_ns = INT64_MAX } };
-    if (at.n && kap_time_parse_rfc3339(at, &asked.why.at_ns, &err) != KAP_OK) {
+    if (at.n && kap_time_parse_rfc3339(at, &query.why.at_ns, &err) != KAP_OK) {
         kap_reply_error(rq, 400, "at: %s", err.msg);
         return;
     }
     kap_json_init(&j, kap_request_out(rq), true);
-    const enum kap_status st = kap_engine_explain(api->engine, id, asks_why(rq) ? &asked : NULL, kap_explain_warnings,
-                                                  ctx, &j, &err);
-    if (st == KAP_OK && asked.why.event.n)
+    const enum kap_status st = kap_engine_explain(api->engine, id, has_alert_parameters(rq) ? &query : NULL,
+                                                  kap_explain_write_warnings, ctx, &j, &err);
+    if (st == KAP_OK && query.why.event.n)
         prefer_older_samples(api, rq, id);
     if (st == KAP_OK)
         kap_reply_body(rq, 200, NULL);
     else
-        not_running(api, rq, id, st, &err);
+        reply_engine_failure(api, rq, id, st, &err);
 }
 
 /* --- traces --- */
 
-struct session {
+struct trace_session {
     struct kap_request *rq;
     struct kap_engine *engine;
     struct kap_str task;
     struct kap_trace *trace;
     kap_mutex lock; /* of what follows */
-    struct kap_buf waiting;
+    struct kap_buf buffer;
     size_t sent; /* of waiting */
-    bool over;
+    bool has_ended;
 };
 
 /* On the task's worker: no waiting. */
 static void on_line(void *ctx, struct kap_str line)
 {
-    struct session *s = ctx;
+    struct trace_session *s = ctx;
     kap_lock(&s->lock);
-    if (s->waiting.n - s->sent < MAX_WAITING_BYTES)
-        kap_buf_add(&s->waiting, line);
+    if (s->buffer.n - s->sent < UNSENT_BYTES_MAX)
+        kap_buf_add(&s->buffer, line);
     kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
 
 static void on_end(void *ctx)
 {
-    struct session *s = ctx;
+    struct trace_session *s = ctx;
     kap_lock(&s->lock);
-    s->over = true;
+    s->has_ended = true;
     kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
 
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
-    struct session *s = ctx;
+    struct trace_session *s = ctx;
     kap_lock(&s->lock);
-    const size_t n = KAP_MIN(s->waiting.n - s->sent, max);
-    const bool end = n == 0 && s->over;
+    const size_t n = KAP_MIN(s->buffer.n - s->sent, max);
+    const bool end = n == 0 && s->has_ended;
     if (n > 0)
-        memcpy(buf, s->waiting.p + s->sent, n);
+        memcpy(buf, s->buffer.p + s->sent, n);
     s->sent += n;
-    if (s->sent == s->waiting.n) {
-        kap_buf_reset(&s->waiting);
+    if (s->sent == s->buffer.n) {
+        kap_buf_reset(&s->buffer);
         s->sent = 0;
     }
     kap_unlock(&s->lock);
@@ -171,16 +172,16 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 
 static void close_session(void *ctx)
 {
-    struct session *s = ctx;
+    struct trace_session *s = ctx;
     kap_engine_untrace(s->engine, s->task, s->trace);
-    kap_buf_done(&s->waiting);
+    kap_buf_done(&s->buffer);
     kap_mutex_destroy(&s->lock);
 }
 
 /* A number from 1; the default when it is not given. False: answered. */
-static bool read_count(struct kap_request *rq, const char *name, int64_t usual, int64_t *ret)
+static bool read_count(struct kap_request *rq, const char *name, int64_t default_value, int64_t *ret)
 {
-    *ret = usual;
+    *ret = default_value;
     if (!kap_query_int(rq, name, ret))
         return false;
     if (*ret >= 1 && *ret <= UINT32_MAX)
@@ -189,17 +190,17 @@ static bool read_count(struct kap_request *rq, const char *name, int64_t usual, 
     return false;
 }
 
-static void trace(void *ctx, struct kap_request *rq)
+static void trace_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     int64_t every, limit;
     if (!read_count(rq, "every", 1, &every) || !read_count(rq, "limit", 20, &limit))
         return;
-    const struct kap_str id = task_here(api, rq);
+    const struct kap_str id = resolve_local_task(api, rq);
     if (id.n == 0)
         return;
-    struct session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct session);
-    *s = (struct session){ .rq = rq, .engine = api->engine, .task = id };
+    struct trace_session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct trace_session);
+    *s = (struct trace_session){ .rq = rq, .engine = api->engine, .task = id };
     kap_mutex_init(&s->lock, "console/insight");
     const struct kap_trace_options opt = {
         .every = (uint32_t)every, .per_second = (uint32_t)limit, .line = on_line, .end = on_end, .ctx = s
@@ -208,7 +209,7 @@ static void trace(void *ctx, struct kap_request *rq)
     const enum kap_status st = kap_engine_trace(api->engine, id, &opt, &s->trace, &err);
     if (st != KAP_OK) {
         kap_mutex_destroy(&s->lock);
-        not_running(api, rq, id, st, &err);
+        reply_engine_failure(api, rq, id, st, &err);
         return;
     }
     kap_reply_stream(rq, 200,
@@ -219,8 +220,8 @@ static void trace(void *ctx, struct kap_request *rq)
                                            .done = close_session });
 }
 
-const struct kap_route kap_routes_insight[] = {
-    { "GET", "/explain/", explain, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "event at node" },
-    { "GET", "/trace/", trace, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, "every limit" },
+const struct kap_route kap_routes_explain[] = {
+    { "GET", "/explain/", explain_task, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "event at node" },
+    { "GET", "/trace/", trace_task, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, "every limit" },
     { 0 },
 };

@@ -5,6 +5,6 @@
 
 #include "stream/engine/explain.h"
 
-void kap_explain_warnings(void *api, const struct kap_graph *graph, struct kap_json *j);
+void kap_explain_write_warnings(void *api, const struct kap_graph *graph, struct kap_json *j);
 
 #endif

@@ -5,7 +5,7 @@
 #include "lang/pipeline/handler.h"
 
 /* How the value is written in JSON. NULL: it cannot be. */
-static const char *type_name(const struct kap_prop *p)
+static const char *get_type_name(const struct kap_prop *p)
 {
     switch (p->kind) {
     case KAP_PROP_INT:
@@ -43,11 +43,11 @@ static void write_options(struct kap_json *j, const struct kap_prop *props, cons
     kap_json_key(j, "options");
     kap_json_array(j);
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
-        if (!p->option || !type_name(p))
+        if (!p->option || !get_type_name(p))
             continue;
         kap_json_object(j);
         kap_json_member_cstr(j, "name", p->option);
-        kap_json_member_cstr(j, "type", type_name(p));
+        kap_json_member_cstr(j, "type", get_type_name(p));
         kap_json_member_cstr(j, "about", p->doc ? p->doc : "");
         kap_json_member_bool(j, "secret", p->secret);
         kap_json_member_bool(j, "needed", is_needed(needs, p));
@@ -57,10 +57,10 @@ static void write_options(struct kap_json *j, const struct kap_prop *props, cons
 }
 
 /* The option of the handler that selects one of several elements of its section. */
-static const char *naming_option(const struct kap_handler_type *t)
+static const char *find_selector_option(const struct kap_handler_type *t)
 {
     for (const struct kap_prop *p = t->props; t->config_name && p && p->kind != KAP_PROP_END; p++)
-        if (p->option && p->offset == t->named_by)
+        if (p->option && p->offset == t->config_name_offset)
             return p->option;
     return NULL;
 }
@@ -71,7 +71,7 @@ static void write_service(struct kap_json *j, const struct kap_handler_type *t)
     kap_json_object(j);
     kap_json_member_cstr(j, "section", t->section);
     write_optional(j, "key", t->config_name);
-    write_optional(j, "named-by", naming_option(t));
+    write_optional(j, "named-by", find_selector_option(t));
     write_options(j, t->config_props, t->config_needs);
     kap_json_object_end(j);
 }
@@ -81,7 +81,7 @@ static void write_kind(struct kap_json *j, const struct kap_handler_type *t)
     kap_json_object(j);
     kap_json_member_cstr(j, "kind", t->kind);
     kap_json_member_cstr(j, "about", t->doc);
-    write_optional(j, "gone", t->gone);
+    write_optional(j, "gone", t->discontinued_warning);
     kap_json_member_bool(j, "testable", !t->internal && !t->escalates);
     kap_json_member_bool(j, "more-options", t->option != NULL);
     write_options(j, t->props, NULL);
@@ -90,7 +90,7 @@ static void write_kind(struct kap_json *j, const struct kap_handler_type *t)
     kap_json_object_end(j);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_kinds(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
@@ -106,6 +106,6 @@ static void list(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_handler_kinds[] = {
-    { "GET", "/alerts/kinds", list, KAP_FOR_API, 0 },
+    { "GET", "/alerts/kinds", list_kinds, KAP_FOR_API, 0 },
     { 0 },
 };

@@ -12,7 +12,7 @@
 #include "api/console/routes.h"
 
 /* Its topic and ID belong to no alert. */
-static struct kap_event *test_event(const struct kap_api *api, const struct kap_handler *h)
+static struct kap_event *make_test_event(const struct kap_api *api, const struct kap_handler *h)
 {
     struct kap_event *ev = kap_event_new();
     ev->topic = KAP_STR("test");
@@ -41,7 +41,7 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
                                    struct kap_error *err)
 {
     struct kap_handler_env env;
-    kap_topics_env(api->topics, h->type, &env);
+    kap_topics_get_env(api->topics, h->type, &env);
     env.links.is_summary = true; /* there is no alert that a link could lead to */
     struct kap_event *sent = kap_handler_apply_texts(h, kap_event_ref(ev), &ev, 1, &env);
     const enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, sent, err);
@@ -52,7 +52,7 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
 /* A service with incidents is sent the end of the one that this opens. */
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
 {
-    struct kap_event *ev = test_event(api, h);
+    struct kap_event *ev = make_test_event(api, h);
     enum kap_verdict verdict = send_event(api, h, ev, err);
     if (verdict == KAP_SENT && h->type->deliver == KAP_DELIVER_INCIDENT) {
         ev->previous = ev->level;
@@ -63,12 +63,12 @@ enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct k
     return verdict;
 }
 
-static void test(void *ctx, struct kap_request *rq)
+static void test_handler(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    struct kap_str raw = kap_raw_tail(rq);
-    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
-    struct kap_handler *h = kap_topics_handler(api->topics, topic, id);
+    struct kap_str raw = kap_path_get_raw_tail(rq);
+    const struct kap_str topic = kap_path_cut_segment(rq, &raw, NULL), id = kap_path_unescape(rq, raw);
+    struct kap_handler *h = kap_topics_find_handler(api->topics, topic, id);
     if (!h) {
         kap_reply_error(rq, 404, "topic \"%.*s\" has no handler \"%.*s\"", KAP_STR_ARG(topic), KAP_STR_ARG(id));
     } else if (h->type->escalates) {
@@ -85,6 +85,6 @@ static void test(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_handler_test[] = {
-    { "POST", "/alerts/test/", test, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/alerts/test/", test_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

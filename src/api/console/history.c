@@ -13,10 +13,10 @@
 struct listing {
     struct kap_json j;
     const struct kap_alert_filter *filter;
-    size_t n, most;
+    size_t n, limit;
 };
 
-static void write_end(struct kap_json *j, const struct kap_listed_alert *a)
+static void write_recovery(struct kap_json *j, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf open_for = { 0 };
     kap_duration_format_go(&open_for, KAP_MAX(a->time_ns - a->open_ns, 0));
@@ -43,58 +43,58 @@ static void write_change(struct kap_json *j, const struct kap_recorded_change *c
     kap_json_member_str(j, "level", kap_str(kap_level_name(a->level)));
     kap_json_member_str(j, "previous", kap_str(kap_level_name(a->previous)));
     kap_json_member_str(j, "message", a->message);
-    kap_alert_data_json(a, j);
+    kap_alert_write_data(a, j);
     kap_json_member_bool(j, "silenced", c->silenced);
     if (a->level == KAP_LEVEL_OK)
-        write_end(j, a);
+        write_recovery(j, a);
     kap_json_object_end(j);
 }
 
-static bool take(void *ctx, const struct kap_recorded_change *c)
+static bool add_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct listing *l = ctx;
-    if (kap_alert_filter_fits(l->filter, &c->alert) && l->n++ < l->most)
+    if (kap_alert_filter_matches(l->filter, &c->alert) && l->n++ < l->limit)
         write_change(&l->j, c);
     return true;
 }
 
 static void list_changes(void *ctx, struct kap_request *rq)
 {
-    static const char *const same[] = { "topic", "id", "level", NULL };
+    static const char *const identity_fields[] = { "topic", "id", "level", NULL };
     const struct kap_api *api = ctx;
     struct kap_history_query q = { .event = kap_request_query(rq, "event"),
                                    .topic = kap_request_query(rq, "topic"),
                                    .task = kap_request_query(rq, "task") };
-    struct kap_merged_list g = { .list = "changes", .time = "time", .same = same };
+    struct kap_merged_list merge = { .list_key = "changes", .time_key = "time", .identity_keys = identity_fields };
     struct kap_alert_filter *filter;
     struct kap_error err;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_page(rq, KAP_HISTORY_PAGE, &g))
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_merged_list_read_page(rq, KAP_HISTORY_PAGE, &merge))
         return;
     if (kap_alert_filter_new(kap_request_query(rq, "filter"), &filter, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
     struct kap_json_tree tree;
-    struct listing l = { .filter = filter, .most = g.offset + g.limit };
+    struct listing l = { .filter = filter, .limit = merge.offset + merge.limit };
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
     kap_json_member_time(&l.j, "from", q.from_ns);
     if (q.to_ns != INT64_MAX)
         kap_json_member_time(&l.j, "to", q.to_ns);
-    const int64_t since_ns = kap_history_known_since(api->history);
+    const int64_t since_ns = kap_history_get_oldest_time(api->history);
     if (since_ns)
         kap_json_member_time(&l.j, "known-since", since_ns);
     kap_json_key(&l.j, "changes");
     kap_json_array(&l.j);
-    kap_history_read(api->history, &q, &l, take, NULL);
+    kap_history_read(api->history, &q, &l, add_change, NULL);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
     kap_alert_filter_free(filter);
-    json_t *answer = kap_json_tree_done(&l.j);
-    kap_merged_list(api, rq, &g, answer);
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    json_t *response = kap_json_tree_done(&l.j);
+    kap_merged_list_merge_page(api, rq, &merge, response);
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 const struct kap_route kap_routes_history[] = {

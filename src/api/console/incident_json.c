@@ -4,10 +4,15 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
-enum { PEOPLE = 16, NAMED = 3, POINTS = 61, LINES = 200 }; /* LINES: the latest ones of a timeline */
-#define TOGETHER_NS KAP_MINUTE                             /* what happens in this time is one line of the timeline */
+enum {
+    PEOPLE_MAX = 16,
+    NAMED_ALERTS_MAX = 3,
+    CURVE_POINTS = 61,
+    LINES_MAX = 200
+};                              /* LINES: the latest ones of a timeline */
+#define LINE_SPAN_NS KAP_MINUTE /* what happens in this time is one line of the timeline */
 
-static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+static void write_optional_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
         return;
@@ -16,20 +21,20 @@ static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
 
 /* --- the listed alerts --- */
 
-static bool has_alert(void *ctx, const struct kap_incident_alert *p)
+static bool is_alert_open(void *ctx, const struct kap_incident_alert *p)
 {
     const struct kap_listed_alert *a = kap_listing_find(ctx, kap_sym_str(p->topic), p->id);
     return a && !a->ended_ns;
 }
 
-void incident_view(const struct kap_api *api, struct kap_arena *arena, struct incident_view *ret)
+void incident_view_init(const struct kap_api *api, struct kap_arena *arena, struct incident_view *ret)
 {
     const struct kap_alert_query every = { .state = KAP_STR("free,taken,ended,silenced") };
-    *ret = (struct incident_view){ .n = 0 };
+    *ret = (struct incident_view){ .nincidents = 0 };
     (void)alert_select(api, &every, arena, &ret->alerts, NULL); /* cannot fail, as the query is right */
-    kap_incidents_check(api->incidents, has_alert, ret->alerts.listing, ret->alerts.now_ns);
-    ret->rows = alert_by_incident(&ret->alerts, &ret->nrows);
-    ret->all = kap_incidents_all(api->incidents, &ret->n);
+    kap_incidents_check(api->incidents, is_alert_open, ret->alerts.listing, ret->alerts.now_ns);
+    ret->rows = alert_group_by_incident(&ret->alerts, &ret->nrows);
+    ret->incidents = kap_incidents_all(api->incidents, &ret->nincidents);
 }
 
 void incident_view_done(struct incident_view *v)
@@ -37,7 +42,7 @@ void incident_view_done(struct incident_view *v)
     alert_select_done(&v->alerts);
 }
 
-const struct alert_row *incident_row(const struct incident_view *v, const struct kap_incident *in)
+const struct alert_row *incident_find_row(const struct incident_view *v, const struct kap_incident *in)
 {
     size_t low = 0, high = v->nrows;
     while (low < high) {
@@ -52,7 +57,7 @@ const struct alert_row *incident_row(const struct incident_view *v, const struct
 
 bool incident_is_open(const struct incident_view *v, const struct kap_incident *in)
 {
-    const struct alert_row *row = incident_row(v, in);
+    const struct alert_row *row = incident_find_row(v, in);
     return row && row->items[0].state != KAP_ALERT_ENDED;
 }
 
@@ -62,7 +67,7 @@ struct people {
     struct person {
         struct kap_str name, note;
         int64_t since_ns;
-    } v[PEOPLE];
+    } v[PEOPLE_MAX];
     size_t n;
 };
 
@@ -71,7 +76,7 @@ static void add_person(struct people *p, struct kap_str name, struct kap_str not
     size_t i = 0;
     while (i < p->n && !kap_str_eq(p->v[i].name, name))
         i++;
-    if (since_ns == 0 || i == PEOPLE)
+    if (since_ns == 0 || i == PEOPLE_MAX)
         return;
     if (i == p->n)
         p->v[p->n++] = (struct person){ name, note, since_ns };
@@ -79,7 +84,7 @@ static void add_person(struct people *p, struct kap_str name, struct kap_str not
     p->v[i].note = note.n ? note : p->v[i].note;
 }
 
-static int earliest_first(const void *x, const void *y)
+static int compare_people(const void *x, const void *y)
 {
     const struct person *a = x, *b = y;
     return (a->since_ns > b->since_ns) - (a->since_ns < b->since_ns);
@@ -87,21 +92,21 @@ static int earliest_first(const void *x, const void *y)
 
 static void find_people(const struct incident_view *v, const struct kap_incident *in, struct people *ret)
 {
-    const struct alert_row *row = incident_row(v, in);
+    const struct alert_row *row = incident_find_row(v, in);
     ret->n = 0;
     for (const struct kap_incident_alert *p = in->first; p; p = p->next)
         add_person(ret, p->by, p->note, p->by_ns);
     for (size_t i = 0; row && i < row->n; i++)
-        add_person(ret, row->items[i].by, row->items[i].note, row->items[i].by_ns);
-    qsort(ret->v, ret->n, sizeof *ret->v, earliest_first);
+        add_person(ret, row->items[i].ack_by, row->items[i].ack_note, row->items[i].ack_ns);
+    qsort(ret->v, ret->n, sizeof *ret->v, compare_people);
 }
 
 /* --- the incident --- */
 
-void incident_json(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+void incident_write_summary(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
-    const struct alert_row *row = incident_row(v, in);
+    const struct alert_row *row = incident_find_row(v, in);
     const bool is_open = row && incident_is_open(v, in);
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct people people;
@@ -114,8 +119,8 @@ void incident_json(const struct incident_view *v, const struct kap_incident *in,
     kap_json_member_str(j, "name", kap_buf_str(&name));
     kap_json_member_str(j, "level", kap_str(kap_level_name(in->level)));
     kap_json_member_str(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
-    time_member(j, "begun", in->begun_ns);
-    time_member(j, "ended", is_open ? 0 : in->ended_ns);
+    write_optional_time(j, "begun", in->begun_ns);
+    write_optional_time(j, "ended", is_open ? 0 : in->ended_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);
     kap_json_member_u64(j, "open", open);
     kap_json_member_u64(j, "times", in->times);
@@ -125,7 +130,7 @@ void incident_json(const struct incident_view *v, const struct kap_incident *in,
     for (size_t i = 0; i < people.n; i++) {
         kap_json_object(j);
         kap_json_member_str(j, "name", people.v[i].name);
-        time_member(j, "since", people.v[i].since_ns);
+        write_optional_time(j, "since", people.v[i].since_ns);
         if (people.v[i].note.n)
             kap_json_member_str(j, "note", people.v[i].note);
         kap_json_object_end(j);
@@ -135,45 +140,45 @@ void incident_json(const struct incident_view *v, const struct kap_incident *in,
 
 /* --- its timeline --- */
 
-struct moment { /* alerts that began or ended together */
+struct transition { /* alerts that began or ended together */
     int64_t time_ns;
     enum kap_level level; /* OK: they ended */
     struct kap_str id;
 };
 
-static int by_time(const void *x, const void *y)
+static int compare_transitions(const void *x, const void *y)
 {
-    const struct moment *a = x, *b = y;
+    const struct transition *a = x, *b = y;
     const bool a_ends = a->level == KAP_LEVEL_OK, b_ends = b->level == KAP_LEVEL_OK;
     if (a->time_ns != b->time_ns)
         return a->time_ns < b->time_ns ? -1 : 1;
     return a_ends != b_ends ? (a_ends ? 1 : -1) : kap_str_cmp(a->id, b->id);
 }
 
-static void write_moments(const struct moment *v, size_t n, struct kap_json *j)
+static void write_timeline_line(const struct transition *v, size_t n, struct kap_json *j)
 {
     enum kap_level level = KAP_LEVEL_OK;
     for (size_t i = 0; i < n; i++)
         level = KAP_MAX(level, v[i].level);
     kap_json_object(j);
-    time_member(j, "time", v[0].time_ns);
+    write_optional_time(j, "time", v[0].time_ns);
     kap_json_member_str(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
     kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
     kap_json_member_u64(j, "count", n);
     kap_json_key(j, "alerts");
     kap_json_array(j);
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED); i++)
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_ALERTS_MAX); i++)
         kap_json_str(j, v[i].id);
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
 
 /* Those that begin or end within a minute, from the first one on. */
-static size_t count_together(const struct moment *v, size_t n)
+static size_t count_together(const struct transition *v, size_t n)
 {
     size_t i = 1;
     while (i < n && (v[i].level == KAP_LEVEL_OK) == (v[0].level == KAP_LEVEL_OK) &&
-           v[i].time_ns - v[0].time_ns <= TOGETHER_NS)
+           v[i].time_ns - v[0].time_ns <= LINE_SPAN_NS)
         i++;
     return i;
 }
@@ -182,7 +187,7 @@ static void write_people(const struct people *people, struct kap_json *j)
 {
     for (size_t i = 0; i < people->n; i++) {
         kap_json_object(j);
-        time_member(j, "time", people->v[i].since_ns);
+        write_optional_time(j, "time", people->v[i].since_ns);
         kap_json_member_str(j, "what", KAP_STR("taken"));
         kap_json_member_str(j, "by", people->v[i].name);
         if (people->v[i].note.n)
@@ -191,25 +196,25 @@ static void write_people(const struct people *people, struct kap_json *j)
     }
 }
 
-void incident_timeline(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+void incident_write_timeline(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
 {
-    KAP_AUTO_FREE struct moment *all = KAP_ARRAY(struct moment, 2 * in->nproblems);
+    KAP_AUTO_FREE struct transition *all = KAP_ARRAY(struct transition, 2 * in->nepisodes);
     struct people people;
     size_t n = 0, lines = 0;
     for (const struct kap_incident_alert *p = in->first; p; p = p->next) {
-        all[n++] = (struct moment){ p->begun_ns, p->level, p->id };
+        all[n++] = (struct transition){ p->begun_ns, p->level, p->id };
         if (p->ended_ns)
-            all[n++] = (struct moment){ p->ended_ns, KAP_LEVEL_OK, p->id };
+            all[n++] = (struct transition){ p->ended_ns, KAP_LEVEL_OK, p->id };
     }
-    qsort(all, n, sizeof *all, by_time);
+    qsort(all, n, sizeof *all, compare_transitions);
     for (size_t i = 0; i < n; i += count_together(&all[i], n - i))
         lines++;
     kap_json_key(j, "timeline");
     kap_json_array(j);
     for (size_t i = 0, count; i < n; i += count, lines--) {
         count = count_together(&all[i], n - i);
-        if (lines <= LINES)
-            write_moments(&all[i], count, j);
+        if (lines <= LINES_MAX)
+            write_timeline_line(&all[i], count, j);
     }
     find_people(v, in, &people);
     write_people(&people, j);
@@ -220,21 +225,21 @@ void incident_timeline(const struct incident_view *v, const struct kap_incident 
 
 struct curve {
     int64_t from_ns, step_ns;
-    int64_t changes[POINTS + 1]; /* since the point before */
+    int64_t changes[CURVE_POINTS + 1]; /* since the point before */
 };
 
 static void add_change(struct curve *c, int64_t time_ns, int64_t change)
 {
     const int64_t i = (time_ns - c->from_ns + c->step_ns - 1) / c->step_ns;
-    c->changes[KAP_MIN(KAP_MAX(i, 0), (int64_t)POINTS)] += change;
+    c->changes[KAP_MIN(KAP_MAX(i, 0), (int64_t)CURVE_POINTS)] += change;
 }
 
-void incident_curve(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+void incident_write_curve(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
 {
     const int64_t to_ns = KAP_MAX(in->ended_ns ? in->ended_ns : v->alerts.now_ns, in->begun_ns);
-    struct curve c = { .step_ns = KAP_MAX((to_ns - in->begun_ns) / 10 * 11, KAP_MINUTE) / (POINTS - 1) };
+    struct curve c = { .step_ns = KAP_MAX((to_ns - in->begun_ns) / 10 * 11, KAP_MINUTE) / (CURVE_POINTS - 1) };
     int64_t open = 0;
-    c.from_ns = to_ns - c.step_ns * (POINTS - 1);
+    c.from_ns = to_ns - c.step_ns * (CURVE_POINTS - 1);
     for (const struct kap_incident_alert *p = in->first; p; p = p->next) {
         add_change(&c, p->begun_ns, 1);
         if (p->ended_ns)
@@ -242,11 +247,11 @@ void incident_curve(const struct incident_view *v, const struct kap_incident *in
     }
     kap_json_key(j, "curve");
     kap_json_object(j);
-    time_member(j, "from", c.from_ns);
-    time_member(j, "to", to_ns);
+    write_optional_time(j, "from", c.from_ns);
+    write_optional_time(j, "to", to_ns);
     kap_json_key(j, "counts");
     kap_json_array(j);
-    for (size_t i = 0; i < POINTS; i++)
+    for (size_t i = 0; i < CURVE_POINTS; i++)
         kap_json_i64(j, open += c.changes[i]);
     kap_json_array_end(j);
     kap_json_object_end(j);

@@ -8,45 +8,45 @@
 #include "alerts/incidents/incidents.h"
 #include "history/history.h"
 
-enum { MOST = 100000 }; /* notifications that are looked at, the latest ones */
+enum { DELIVERIES_MAX = 100000 }; /* notifications that are looked at, the latest ones */
 
 struct notification {
     struct kap_str event;
     const struct kap_sym *topic, *handler;
     const char *kind;
-    int64_t time_ns, at_ns;
-    bool sent;
+    int64_t time_ns, ended_ns;
+    bool is_sent;
 };
 
-struct reading {
+struct notification_list {
     struct kap_arena *arena;
     struct notification *v;
     size_t n, cap;
 };
 
-static bool take(void *ctx, const struct kap_recorded_delivery *d)
+static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
-    struct reading *r = ctx;
+    struct notification_list *r = ctx;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
                                           .topic = kap_sym(d->topic),
                                           .handler = kap_sym(d->handler),
                                           .kind = kap_sym(d->kind)->s,
                                           .time_ns = d->time_ns,
-                                          .at_ns = d->last.at_ns,
-                                          .sent = d->sent };
-    return r->n < MOST;
+                                          .ended_ns = d->last.at_ns,
+                                          .is_sent = d->sent };
+    return r->n < DELIVERIES_MAX;
 }
 
 struct entry { /* of an incident and a handler */
-    const struct notification *any;
+    const struct notification *latest;
     char incident[KAP_INCIDENT_ID_LEN + 1];
     int64_t first_ns, last_ns; /* those that were sent */
     size_t messages, alerts, failed;
 };
 
-static struct entry *entry_of(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
-                              const struct notification *n)
+static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
+                                  const struct notification *n)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%s %u %u", in->id, n->topic->id, n->handler->id);
@@ -54,28 +54,28 @@ static struct entry *entry_of(struct kap_map *all, struct kap_arena *arena, cons
     if (e)
         return e;
     e = KAP_ARENA_NEW(arena, struct entry);
-    *e = (struct entry){ .any = n };
+    *e = (struct entry){ .latest = n };
     memcpy(e->incident, in->id, sizeof e->incident);
     (void)kap_map_put(all, kap_buf_str(&key), e);
     return e;
 }
 
 /* The newest are first. Alerts of one message have the same time. */
-static void count(struct entry *e, const struct notification *n)
+static void count_notification(struct entry *e, const struct notification *n)
 {
-    e->failed += !n->sent;
-    if (!n->sent)
+    e->failed += !n->is_sent;
+    if (!n->is_sent)
         return;
-    e->messages += e->messages == 0 || e->first_ns != n->at_ns;
+    e->messages += e->messages == 0 || e->first_ns != n->ended_ns;
     e->alerts++;
-    e->first_ns = n->at_ns;
-    e->last_ns = e->last_ns ? e->last_ns : n->at_ns;
+    e->first_ns = n->ended_ns;
+    e->last_ns = e->last_ns ? e->last_ns : n->ended_ns;
 }
 
 /* As the handler is defined now, else as its kind usually is. */
-static const char *receiver_of(const struct kap_api *api, const struct notification *n)
+static const char *get_audience(const struct kap_api *api, const struct notification *n)
 {
-    struct kap_handler *h = kap_topics_handler(api->topics, kap_sym_str(n->topic), kap_sym_str(n->handler));
+    struct kap_handler *h = kap_topics_find_handler(api->topics, kap_sym_str(n->topic), kap_sym_str(n->handler));
     enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
     for (const struct kap_handler_type *const *t = api->handler_types; t && *t && !h; t++)
         deliver = strcmp((*t)->kind, n->kind) == 0 ? (*t)->deliver : deliver;
@@ -88,10 +88,10 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
     const struct {
         const char *key, *text;
     } texts[] = { { "incident", e->incident },
-                  { "topic", e->any->topic->s },
-                  { "handler", e->any->handler->s },
-                  { "kind", e->any->kind },
-                  { "to", receiver_of(api, e->any) } };
+                  { "topic", e->latest->topic->s },
+                  { "handler", e->latest->handler->s },
+                  { "kind", e->latest->kind },
+                  { "to", get_audience(api, e->latest) } };
     const struct {
         const char *key;
         size_t n;
@@ -99,14 +99,15 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
     kap_json_object(j);
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         kap_json_member_cstr(j, texts[i].key, texts[i].text);
-    kap_json_member_time(j, "first", e->messages ? e->first_ns : e->any->at_ns);
-    kap_json_member_time(j, "last", e->messages ? e->last_ns : e->any->at_ns);
+    kap_json_member_time(j, "first", e->messages ? e->first_ns : e->latest->ended_ns);
+    kap_json_member_time(j, "last", e->messages ? e->last_ns : e->latest->ended_ns);
     for (size_t i = 0; i < KAP_COUNT(numbers); i++)
         kap_json_member_u64(j, numbers[i].key, numbers[i].n);
     kap_json_object_end(j);
 }
 
-json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
+json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
+                                struct kap_str incident_id)
 {
     struct kap_history_query q = { .from_ns = from_ns,
                                    .to_ns = INT64_MAX,
@@ -115,19 +116,19 @@ json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int
                                    .task = KAP_STR(""),
                                    .handler = KAP_STR("") };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct reading r = { .arena = arena };
+    struct notification_list r = { .arena = arena };
     struct kap_map *all = kap_map_new();
     struct kap_json_tree tree;
     struct kap_json j;
     void *e;
-    kap_merged_list_absent(api, rq, &q);
-    kap_history_read(api->history, &q, &r, NULL, take);
+    kap_merged_list_cover_absent(api, rq, &q);
+    kap_history_read(api->history, &q, &r, NULL, copy_delivery);
     kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */
-    const struct kap_incident *wanted = only.n ? kap_incidents_find(api->incidents, only) : NULL;
+    const struct kap_incident *wanted = incident_id.n ? kap_incidents_find(api->incidents, incident_id) : NULL;
     for (size_t i = 0; i < r.n; i++) {
         const struct kap_incident *in = kap_incidents_at(api->incidents, r.v[i].event, r.v[i].time_ns);
-        if (in && (only.n == 0 || in == wanted))
-            count(entry_of(all, arena, in, &r.v[i]), &r.v[i]);
+        if (in && (incident_id.n == 0 || in == wanted))
+            count_notification(ensure_entry(all, arena, in, &r.v[i]), &r.v[i]);
     }
     kap_incidents_unlock(api->incidents);
     kap_json_tree_init(&j, &tree);

@@ -11,18 +11,18 @@
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 
-enum { USUAL = 100, SENT_MAX = 100000 };
-#define USUAL_LAST_NS (12 * KAP_HOUR)
+enum { DEFAULT_LIMIT = 100, SENT_MAX = 100000 };
+#define DEFAULT_LAST_NS (12 * KAP_HOUR)
 #define LAST_MAX_NS (7 * 24 * KAP_HOUR)
 
 /* --- parameters --- */
 
 /* False: answered. */
-static bool read_last(struct kap_request *rq, int64_t usual_ns, int64_t *ret)
+static bool read_last(struct kap_request *rq, int64_t default_ns, int64_t *ret)
 {
     const struct kap_str last = kap_request_query(rq, "last");
     struct kap_error err;
-    *ret = usual_ns;
+    *ret = default_ns;
     if (last.n && kap_duration_parse_influx(last, ret, &err) != KAP_OK) {
         kap_reply_error(rq, 400, "last: %s", err.msg);
         return false;
@@ -35,28 +35,28 @@ static bool read_last(struct kap_request *rq, int64_t usual_ns, int64_t *ret)
 
 /* --- the list --- */
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_incidents(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct incident_view v;
     struct kap_json j;
     int64_t last_ns;
-    size_t offset = 0, limit = USUAL, total = 0;
+    size_t offset = 0, limit = DEFAULT_LIMIT, total = 0;
     if (!read_last(rq, 0, &last_ns) || !kap_query_page(rq, INT64_MAX, KAP_PAGE_ROWS, &offset, &limit))
         return;
-    incident_view(api, kap_request_arena(rq), &v);
+    incident_view_init(api, kap_request_arena(rq), &v);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_time(&j, "time", v.alerts.now_ns);
     kap_json_key(&j, "incidents");
     kap_json_array(&j);
-    for (size_t i = v.n; i-- > 0;) {
-        const struct kap_incident *in = v.all[i];
+    for (size_t i = v.nincidents; i-- > 0;) {
+        const struct kap_incident *in = v.incidents[i];
         const bool is_wanted = incident_is_open(&v, in) || (last_ns && in->ended_ns >= v.alerts.now_ns - last_ns);
         total += is_wanted;
         if (!is_wanted || total <= offset || total - offset > limit)
             continue;
-        incident_json(&v, in, &j);
+        incident_write_summary(&v, in, &j);
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);
@@ -74,59 +74,60 @@ static void add_number(json_t *object, const char *key, json_int_t n)
 }
 
 /* A request of another member is answered with the notifications of this one alone. */
-static void reply_own(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
+static void reply_local_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
+                             struct kap_str incident_id)
 {
-    json_t *answer = json_object();
-    json_object_set_new(answer, "sent", kap_incident_sent(api, rq, from_ns, only));
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    json_t *response = json_object();
+    json_object_set_new(response, "sent", kap_incident_count_sent(api, rq, from_ns, incident_id));
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 /* Adds "sent", the list of all members. */
-static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only,
-                        json_t *answer)
+static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str incident_id,
+                        json_t *response)
 {
-    const struct kap_merged_list g = {
-        .list = "sent", .time = "last", .limit = SENT_MAX, .may_be_unknown = only.n > 0
+    const struct kap_merged_list merge = {
+        .list_key = "sent", .time_key = "last", .limit = SENT_MAX, .may_be_unknown = incident_id.n > 0
     };
-    json_t *sent = kap_incident_sent(api, rq, from_ns, only);
-    json_object_set_new(answer, "total", json_integer((json_int_t)json_array_size(sent)));
-    json_object_set_new(answer, "sent", sent);
-    kap_merged_list(api, rq, &g, answer);
-    json_object_del(answer, "total");
+    json_t *sent = kap_incident_count_sent(api, rq, from_ns, incident_id);
+    json_object_set_new(response, "total", json_integer((json_int_t)json_array_size(sent)));
+    json_object_set_new(response, "sent", sent);
+    kap_merged_list_merge_page(api, rq, &merge, response);
+    json_object_del(response, "total");
 }
 
 /* Messages to people, calls of services with incidents, and notifications that failed. */
-static void count_sent(json_t *to, const json_t *entry)
+static void count_sent(json_t *totals, const json_t *entry)
 {
     const char *receiver = json_string_value(json_object_get(entry, "to"));
     if (receiver && strcmp(receiver, "people") == 0)
-        add_number(to, "messages", kap_json_get_int(entry, "messages"));
+        add_number(totals, "messages", kap_json_get_int(entry, "messages"));
     if (receiver && strcmp(receiver, "on-call") == 0)
-        add_number(to, "pages", kap_json_get_int(entry, "messages"));
-    add_number(to, "failed", kap_json_get_int(entry, "failed"));
+        add_number(totals, "pages", kap_json_get_int(entry, "messages"));
+    add_number(totals, "failed", kap_json_get_int(entry, "failed"));
 }
 
 /* --- one --- */
 
-static bool answer_one(const struct kap_api *api, struct kap_request *rq, struct kap_str id, json_t **ret,
-                       int64_t *begun_ns)
+static bool describe_incident(const struct kap_api *api, struct kap_request *rq, struct kap_str id, json_t **ret,
+                              int64_t *begun_ns)
 {
     struct incident_view v;
     struct kap_json_tree tree;
     struct kap_json j;
-    incident_view(api, kap_request_arena(rq), &v);
+    incident_view_init(api, kap_request_arena(rq), &v);
     const struct kap_incident *in = kap_incidents_find(api->incidents, id);
     if (in) {
         KAP_AUTO_BUF struct kap_buf reason = { 0 };
         *begun_ns = in->begun_ns;
         kap_json_tree_init(&j, &tree);
-        incident_json(&v, in, &j);
+        incident_write_summary(&v, in, &j);
         kap_incident_reason(api->incidents, in, &reason);
         if (reason.n)
             kap_json_member_str(&j, "reason", kap_buf_str(&reason));
-        incident_timeline(&v, in, &j);
-        incident_curve(&v, in, &j);
+        incident_write_timeline(&v, in, &j);
+        incident_write_curve(&v, in, &j);
         kap_json_object_end(&j);
         *ret = kap_json_tree_done(&j);
     }
@@ -134,69 +135,69 @@ static bool answer_one(const struct kap_api *api, struct kap_request *rq, struct
     return in;
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_incident(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str id = kap_request_tail(rq);
-    json_t *answer, *entry;
+    json_t *response, *entry;
     int64_t begun_ns;
     size_t i;
-    if (!answer_one(api, rq, id, &answer, &begun_ns)) {
+    if (!describe_incident(api, rq, id, &response, &begun_ns)) {
         kap_reply_error(rq, 404, "there is no incident \"%.*s\"", KAP_STR_ARG(id));
         return;
     }
-    if (kap_request_is_inner(rq)) {
-        json_decref(answer);
-        reply_own(api, rq, begun_ns, id);
+    if (kap_request_is_from_member(rq)) {
+        json_decref(response);
+        reply_local_sent(api, rq, begun_ns, id);
         return;
     }
-    gather_sent(api, rq, begun_ns, id, answer);
-    json_array_foreach(json_object_get(answer, "sent"), i, entry) count_sent(answer, entry);
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+    gather_sent(api, rq, begun_ns, id, response);
+    json_array_foreach(json_object_get(response, "sent"), i, entry) count_sent(response, entry);
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 /* --- the report --- */
 
-struct ending {
+struct expiring_silences {
     int64_t now_ns, until_ns;
     size_t n;
 };
 
-static void count_ending(void *ctx, const struct kap_silence *s)
+static void count_expiring(void *ctx, const struct kap_silence *s)
 {
-    struct ending *e = ctx;
-    e->n += !s->is_on_it && s->expires_ns > e->now_ns && s->expires_ns <= e->until_ns;
+    struct expiring_silences *e = ctx;
+    e->n += !s->is_acknowledgement && s->expires_ns > e->now_ns && s->expires_ns <= e->until_ns;
 }
 
 /* Returns the incidents by their ID, to which the notifications are added. */
-static json_t *write_incidents(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, json_t *answer)
+static json_t *write_incidents(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, json_t *response)
 {
     struct incident_view v;
     json_t *open = json_array(), *ended = json_array(), *by_id = json_object();
-    incident_view(api, kap_request_arena(rq), &v);
-    for (size_t i = v.n; i-- > 0;) {
-        const struct kap_incident *in = v.all[i];
+    incident_view_init(api, kap_request_arena(rq), &v);
+    for (size_t i = v.nincidents; i-- > 0;) {
+        const struct kap_incident *in = v.incidents[i];
         const bool is_open = incident_is_open(&v, in);
         struct kap_json_tree tree;
         struct kap_json j;
         if (!is_open && in->ended_ns < from_ns)
             continue;
         kap_json_tree_init(&j, &tree);
-        incident_json(&v, in, &j);
+        incident_write_summary(&v, in, &j);
         kap_json_object_end(&j);
         json_t *object = kap_json_tree_done(&j);
         json_object_set(by_id, in->id, object);
         json_array_append_new(is_open ? open : ended, object);
     }
     incident_view_done(&v);
-    json_object_set_new(answer, "open", open);
-    json_object_set_new(answer, "ended", ended);
+    json_object_set_new(response, "open", open);
+    json_object_set_new(response, "ended", ended);
     return by_id;
 }
 
 /* An incident may have had another ID at the member that reports the notification. */
-static json_t *incident_of(const struct kap_api *api, const json_t *by_id, const json_t *entry)
+static json_t *find_incident_object(const struct kap_api *api, const json_t *by_id, const json_t *entry)
 {
     const char *id = json_string_value(json_object_get(entry, "incident"));
     json_t *object = id ? json_object_get(by_id, id) : NULL;
@@ -209,17 +210,17 @@ static json_t *incident_of(const struct kap_api *api, const json_t *by_id, const
     return object;
 }
 
-static void report(void *ctx, struct kap_request *rq)
+static void show_report(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     int64_t last_ns;
-    if (!read_last(rq, USUAL_LAST_NS, &last_ns))
+    if (!read_last(rq, DEFAULT_LAST_NS, &last_ns))
         return;
-    struct ending ending = { .now_ns = kap_clock_wall(api->clock) };
-    const int64_t from_ns = ending.now_ns - last_ns;
-    ending.until_ns = ending.now_ns + last_ns;
-    if (kap_request_is_inner(rq)) {
-        reply_own(api, rq, from_ns, KAP_STR(""));
+    struct expiring_silences expiring = { .now_ns = kap_clock_wall(api->clock) };
+    const int64_t from_ns = expiring.now_ns - last_ns;
+    expiring.until_ns = expiring.now_ns + last_ns;
+    if (kap_request_is_from_member(rq)) {
+        reply_local_sent(api, rq, from_ns, KAP_STR(""));
         return;
     }
     struct kap_json_tree tree;
@@ -228,30 +229,30 @@ static void report(void *ctx, struct kap_request *rq)
     kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
     kap_json_member_time(&j, "from", from_ns);
-    kap_json_member_time(&j, "to", ending.now_ns);
+    kap_json_member_time(&j, "to", expiring.now_ns);
     kap_json_object_end(&j);
-    json_t *answer = kap_json_tree_done(&j), *entry;
-    json_t *by_id = write_incidents(api, rq, from_ns, answer);
-    gather_sent(api, rq, from_ns, KAP_STR(""), answer);
-    json_array_foreach(json_object_get(answer, "sent"), i, entry)
+    json_t *response = kap_json_tree_done(&j), *entry;
+    json_t *by_id = write_incidents(api, rq, from_ns, response);
+    gather_sent(api, rq, from_ns, KAP_STR(""), response);
+    json_array_foreach(json_object_get(response, "sent"), i, entry)
     {
-        json_t *incident = incident_of(api, by_id, entry);
+        json_t *incident = find_incident_object(api, by_id, entry);
         if (incident)
             count_sent(incident, entry);
-        count_sent(answer, entry);
+        count_sent(response, entry);
     }
-    json_object_del(answer, "sent");
+    json_object_del(response, "sent");
     if (api->silences)
-        kap_silences_each(kap_stored_silences_registry(api->silences), count_ending, &ending);
-    json_object_set_new(answer, "silences-ending", json_integer((json_int_t)ending.n));
-    kap_reply_tree(rq, answer);
+        kap_silences_each(kap_stored_silences_registry(api->silences), count_expiring, &expiring);
+    json_object_set_new(response, "silences-ending", json_integer((json_int_t)expiring.n));
+    kap_reply_tree(rq, response);
     json_decref(by_id);
-    json_decref(answer);
+    json_decref(response);
 }
 
 const struct kap_route kap_routes_incidents[] = {
-    { "GET", "/alerts/incidents", list, KAP_FOR_API, 0, "last offset limit" },
-    { "GET", "/alerts/incidents/", show, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "limit" },
-    { "GET", "/alerts/report", report, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "last limit" },
+    { "GET", "/alerts/incidents", list_incidents, KAP_FOR_API, 0, "last offset limit" },
+    { "GET", "/alerts/incidents/", show_incident, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "limit" },
+    { "GET", "/alerts/report", show_report, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "last limit" },
     { 0 },
 };

@@ -29,13 +29,13 @@ static bool add_entry(void *list, struct kap_str id, struct kap_str stored)
 static void list_inhibitions(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    json_t *list = json_array(), *answer = json_pack("{s:o}", "inhibitions", list);
+    json_t *list = json_array(), *response = json_pack("{s:o}", "inhibitions", list);
     struct kap_error err;
     if (kap_definitions_each(api->inhibitions->definitions, KAP_DEFINITION_INHIBITION, add_entry, list, &err) == KAP_OK)
-        reply_with(rq, answer);
+        reply_with(rq, response);
     else
         kap_reply_failure(rq, err.status, &err);
-    json_decref(answer);
+    json_decref(response);
 }
 
 static void show_inhibition(void *ctx, struct kap_request *rq)

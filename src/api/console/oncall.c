@@ -13,9 +13,9 @@
 #include "api/console/handler_test.h"
 #include "api/console/routes.h"
 
-static const char *const folders[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
+static const char *const kind_paths[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
 
-static void overview(void *ctx, struct kap_request *rq)
+static void show_overview(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
@@ -25,18 +25,18 @@ static void overview(void *ctx, struct kap_request *rq)
 }
 
 /* "/oncall/people/ann": the kind and "ann". False: answered. */
-static bool read_target(struct kap_request *rq, enum kap_oncall_kind *kind, struct kap_str *id, struct kap_str *more)
+static bool parse_path(struct kap_request *rq, enum kap_oncall_kind *kind, struct kap_str *id, struct kap_str *rest)
 {
-    struct kap_str raw = kap_raw_tail(rq);
-    const struct kap_str folder = kap_cut_segment(rq, &raw, NULL);
-    *id = kap_cut_segment(rq, &raw, NULL);
-    *more = kap_unescaped(rq, raw);
+    struct kap_str raw = kap_path_get_raw_tail(rq);
+    const struct kap_str segment = kap_path_cut_segment(rq, &raw, NULL);
+    *id = kap_path_cut_segment(rq, &raw, NULL);
+    *rest = kap_path_unescape(rq, raw);
     for (int k = 0; k < KAP_ONCALL_KINDS; k++)
-        if (kap_str_is(folder, folders[k])) {
+        if (kap_str_is(segment, kind_paths[k])) {
             *kind = (enum kap_oncall_kind)k;
             return true;
         }
-    kap_reply_error(rq, 404, "/oncall has people, schedules and overrides, not \"%.*s\"", KAP_STR_ARG(folder));
+    kap_reply_error(rq, 404, "/oncall has people, schedules and overrides, not \"%.*s\"", KAP_STR_ARG(segment));
     return false;
 }
 
@@ -51,7 +51,7 @@ static void hide_secrets(json_t *definition)
         json_object_set_new(contact, "options", json_object());
     if (!calendar || json_is_null(calendar))
         return;
-    kap_calendar_source_hide(kap_on_call_text(calendar), &shown);
+    kap_calendar_source_hide(kap_on_call_get_text(calendar), &shown);
     json_object_set_new(definition, "calendar", json_stringn(shown.p, shown.n));
 }
 
@@ -60,7 +60,7 @@ static void show_definition(const struct kap_api *api, struct kap_request *rq, e
 {
     json_t *json = kap_oncall_get(api->oncall, kind, id);
     if (!json) {
-        kap_reply_error(rq, 404, "there is no \"%.*s\" in /oncall/%s", KAP_STR_ARG(id), folders[kind]);
+        kap_reply_error(rq, 404, "there is no \"%.*s\" in /oncall/%s", KAP_STR_ARG(id), kind_paths[kind]);
         return;
     }
     if (kap_request_is_reader(rq))
@@ -73,7 +73,7 @@ static void show_definition(const struct kap_api *api, struct kap_request *rq, e
 
 static void show_shifts(const struct kap_api *api, struct kap_request *rq, struct kap_str schedule)
 {
-    const int64_t day_ns = 24 * KAP_HOUR, most_ns = 366 * day_ns;
+    const int64_t day_ns = 24 * KAP_HOUR, max_range_ns = 366 * day_ns;
     int64_t from_ns, to_ns;
     struct kap_error err;
     struct kap_json j;
@@ -83,7 +83,7 @@ static void show_shifts(const struct kap_api *api, struct kap_request *rq, struc
         from_ns = kap_clock_wall(api->clock);
     if (!kap_request_has_query(rq, "to"))
         to_ns = from_ns + 14 * day_ns;
-    if (to_ns > from_ns && (uint64_t)to_ns - (uint64_t)from_ns > (uint64_t)most_ns) {
+    if (to_ns > from_ns && (uint64_t)to_ns - (uint64_t)from_ns > (uint64_t)max_range_ns) {
         kap_reply_error(rq, 400, "from and to may be a year apart at most");
         return;
     }
@@ -100,21 +100,21 @@ static void show_shifts(const struct kap_api *api, struct kap_request *rq, struc
 static void show_calendar(const struct kap_api *api, struct kap_request *rq, struct kap_str schedule)
 {
     struct kap_error err;
-    if (kap_oncall_calendar(api->oncall, schedule, kap_request_out(rq), &err) == KAP_OK)
+    if (kap_oncall_write_feed(api->oncall, schedule, kap_request_out(rq), &err) == KAP_OK)
         kap_reply_body(rq, 200, "text/calendar; charset=utf-8");
     else
         kap_reply_failure(rq, err.status, &err);
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_resource(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str ics = KAP_STR(".ics");
     enum kap_oncall_kind kind;
-    struct kap_str id, more;
-    if (!read_target(rq, &kind, &id, &more))
+    struct kap_str id, rest;
+    if (!parse_path(rq, &kind, &id, &rest))
         return;
-    if (kind == KAP_ONCALL_SCHEDULE && kap_str_is(more, "shifts")) {
+    if (kind == KAP_ONCALL_SCHEDULE && kap_str_is(rest, "shifts")) {
         show_shifts(api, rq, id);
     } else if (kind == KAP_ONCALL_SCHEDULE && kap_str_has_suffix(id, ics)) {
         show_calendar(api, rq, kap_strn(id.p, id.n - ics.n));
@@ -124,27 +124,27 @@ static void show(void *ctx, struct kap_request *rq)
 }
 
 /* The user who is logged in makes an override, unless the request names one. */
-static void add_maker(struct kap_request *rq, json_t *json)
+static void add_author(struct kap_request *rq, json_t *json)
 {
     const struct kap_str user = kap_request_user(rq);
     if (user.n && json_is_object(json) && !json_object_get(json, "by"))
         json_object_set_new(json, "by", json_stringn(user.p, user.n));
 }
 
-static void put(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
+static void store_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
     struct kap_error err;
     struct kap_json j;
-    kap_on_call_name_members(json); /* add_maker() looks for "by" */
+    kap_on_call_normalize_keys(json); /* add_author() looks for "by" */
     if (kind == KAP_ONCALL_OVERRIDE)
-        add_maker(rq, json);
+        add_author(rq, json);
     if (kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
     if (kind != KAP_ONCALL_OVERRIDE)
-        kap_reply_findings(rq, kap_api_validate(api, folders[kind], kap_buf_str(&id), json_incref(json)));
+        kap_reply_findings(rq, kap_api_validate(api, kind_paths[kind], kap_buf_str(&id), json_incref(json)));
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_str(&j, "id", kap_buf_str(&id));
@@ -154,7 +154,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     kap_reply_body(rq, 200, NULL);
 }
 
-static void define_kind(void *ctx, struct kap_request *rq, enum kap_oncall_kind kind)
+static void define_from_body(void *ctx, struct kap_request *rq, enum kap_oncall_kind kind)
 {
     const struct kap_str body = kap_request_body(rq);
     struct kap_error err;
@@ -163,11 +163,12 @@ static void define_kind(void *ctx, struct kap_request *rq, enum kap_oncall_kind 
         kap_reply_error(rq, 400, "invalid json: %s", err.msg);
         return;
     }
-    put(ctx, rq, kind, json);
+    store_definition(ctx, rq, kind, json);
     json_decref(json);
 }
 
-static void drop_kind(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, struct kap_str id)
+static void delete_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind,
+                              struct kap_str id)
 {
     struct kap_error err;
     if (kap_oncall_drop(api->oncall, kind, id, &err) == KAP_OK)
@@ -178,37 +179,37 @@ static void drop_kind(const struct kap_api *api, struct kap_request *rq, enum ka
         kap_reply_failure(rq, err.status, &err);
 }
 
-static void define(void *ctx, struct kap_request *rq)
+static void handle_define(void *ctx, struct kap_request *rq)
 {
     enum kap_oncall_kind kind;
-    struct kap_str id, more;
-    if (read_target(rq, &kind, &id, &more))
-        define_kind(ctx, rq, kind);
+    struct kap_str id, rest;
+    if (parse_path(rq, &kind, &id, &rest))
+        define_from_body(ctx, rq, kind);
 }
 
-static void drop(void *ctx, struct kap_request *rq)
+static void handle_delete(void *ctx, struct kap_request *rq)
 {
     enum kap_oncall_kind kind;
-    struct kap_str id, more;
-    if (read_target(rq, &kind, &id, &more))
-        drop_kind(ctx, rq, kind, id);
+    struct kap_str id, rest;
+    if (parse_path(rq, &kind, &id, &rest))
+        delete_definition(ctx, rq, kind, id);
 }
 
 /* Overrides have routes of their own, because responders may change only these. */
 static void define_override(void *ctx, struct kap_request *rq)
 {
-    define_kind(ctx, rq, KAP_ONCALL_OVERRIDE);
+    define_from_body(ctx, rq, KAP_ONCALL_OVERRIDE);
 }
 
-static void drop_override(void *ctx, struct kap_request *rq)
+static void delete_override(void *ctx, struct kap_request *rq)
 {
-    struct kap_str raw = kap_raw_tail(rq);
-    drop_kind(ctx, rq, KAP_ONCALL_OVERRIDE, kap_cut_segment(rq, &raw, NULL));
+    struct kap_str raw = kap_path_get_raw_tail(rq);
+    delete_definition(ctx, rq, KAP_ONCALL_OVERRIDE, kap_path_cut_segment(rq, &raw, NULL));
 }
 
 /* ---- a test message to each contact of a person ---- */
 
-struct testing {
+struct contact_ids {
     struct kap_arena *arena;
     struct kap_str ids[16];
     size_t n;
@@ -216,18 +217,18 @@ struct testing {
 
 static void note_contact(void *ctx, struct kap_str contact)
 {
-    struct testing *t = ctx;
+    struct contact_ids *t = ctx;
     if (t->n < KAP_COUNT(t->ids))
         t->ids[t->n++] = kap_arena_str(t->arena, contact);
 }
 
-static void test(void *ctx, struct kap_request *rq)
+static void test_contacts(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str person = kap_request_tail(rq);
-    struct testing t = { .arena = kap_request_arena(rq) };
+    struct contact_ids t = { .arena = kap_request_arena(rq) };
     struct kap_json j;
-    if (!kap_oncall_contacts(api->oncall, person, note_contact, &t)) {
+    if (!kap_oncall_each_contact(api->oncall, person, note_contact, &t)) {
         kap_reply_error(rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(person));
         return;
     }
@@ -237,7 +238,7 @@ static void test(void *ctx, struct kap_request *rq)
     kap_json_array(&j);
     for (size_t i = 0; i < t.n; i++) {
         struct kap_error err = { 0 };
-        struct kap_handler *h = kap_topics_handler(api->topics, KAP_STR(""), t.ids[i]);
+        struct kap_handler *h = kap_topics_find_handler(api->topics, KAP_STR(""), t.ids[i]);
         const bool sent = h && kap_handler_send_test(api, h, &err) == KAP_SENT;
         kap_handler_unref(h);
         kap_json_object(&j);
@@ -252,12 +253,12 @@ static void test(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_oncall[] = {
-    { "GET", "/oncall", overview, KAP_FOR_API, 0 },
-    { "GET", "/oncall/", show, KAP_FOR_API, 0, "from to" },
-    { "POST", "/oncall/test/", test, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "POST", "/oncall/", define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/oncall/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/oncall", show_overview, KAP_FOR_API, 0 },
+    { "GET", "/oncall/", show_resource, KAP_FOR_API, 0, "from to" },
+    { "POST", "/oncall/test/", test_contacts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/oncall/overrides/", drop_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/oncall/overrides/", delete_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

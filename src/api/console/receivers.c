@@ -24,7 +24,7 @@ struct receivers {
 static void add_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     struct receivers *all = ctx;
-    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v = KAP_ARENA_GROW(all->arena, all->v, all->n);
     all->v[all->n++] = (struct receiver){ kap_arena_str(all->arena, topic), kap_arena_str(all->arena, id),
                                           KAP_STR("") };
 }
@@ -54,7 +54,7 @@ static void add_contacts(struct receivers *all, struct kap_oncall *oncall, struc
     const size_t first = all->n;
     json_t *definition = kap_oncall_get(oncall, KAP_ONCALL_PERSON, person);
     const json_t *contacts = json_object_get(definition, "contacts");
-    (void)kap_oncall_contacts(oncall, person, add_contact, all);
+    (void)kap_oncall_each_contact(oncall, person, add_contact, all);
     for (size_t i = first; i < all->n; i++)
         all->v[i].match = kap_arena_str(all->arena, kap_json_get_str(json_array_get(contacts, i - first), "match"));
     json_decref(definition);
@@ -91,9 +91,10 @@ static void write_destination(struct kap_json *j, const struct kap_handler *h)
     kap_json_array_end(j);
 }
 
-static void write_receiver(struct kap_json *j, struct kap_topics *topics, const struct receiver *r, bool shows_options)
+static void write_receiver(struct kap_json *j, struct kap_topics *topics, const struct receiver *r,
+                           bool shows_destination)
 {
-    struct kap_handler *h = kap_topics_handler(topics, r->topic, r->id);
+    struct kap_handler *h = kap_topics_find_handler(topics, r->topic, r->id);
     if (!h)
         return;
     kap_json_object(j);
@@ -102,7 +103,7 @@ static void write_receiver(struct kap_json *j, struct kap_topics *topics, const 
     kap_json_member_cstr(j, "kind", h->type->kind);
     kap_json_member_str(j, "match", r->match);
     kap_handler_rules_json(&h->rules, j);
-    if (shows_options)
+    if (shows_destination)
         write_destination(j, h);
     kap_json_object_end(j);
     kap_handler_unref(h);

@@ -8,14 +8,14 @@
 #include "base/text.h"
 #include "history/history.h"
 
-struct rows { /* that have no text yet */
+struct delivery_index { /* that have no text yet */
     struct kap_map *all;
     struct kap_buf key;
 };
 
 /* What has ended is found by the time of that, all else by that of its event. */
-static struct kap_str key_of(struct rows *r, struct kap_str topic, struct kap_str event, struct kap_str handler,
-                             bool ended, int64_t time_ns)
+static struct kap_str make_key(struct delivery_index *r, struct kap_str topic, struct kap_str event,
+                               struct kap_str handler, bool ended, int64_t time_ns)
 {
     const struct kap_str parts[] = { topic, event, handler };
     kap_buf_reset(&r->key);
@@ -34,11 +34,11 @@ static void set_text(json_t *row, const char *key, struct kap_str s)
     json_object_set_new(row, key, json_stringn(valid.n ? valid.p : "", valid.n));
 }
 
-static bool take(void *ctx, const struct kap_history_message *t)
+static bool attach_text(void *ctx, const struct kap_history_message *t)
 {
-    struct rows *r = ctx;
+    struct delivery_index *r = ctx;
     for (int ended = 0; ended < 2; ended++) {
-        const struct kap_str key = key_of(r, t->topic, t->event, t->handler, ended, ended ? t->ended_ns : t->time_ns);
+        const struct kap_str key = make_key(r, t->topic, t->event, t->handler, ended, ended ? t->ended_ns : t->time_ns);
         json_t *row = kap_map_del(r->all, key);
         if (!row)
             continue;
@@ -53,7 +53,7 @@ static bool take(void *ctx, const struct kap_history_message *t)
 
 void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_query *q, json_t *deliveries)
 {
-    struct rows r = { .all = kap_map_new() };
+    struct delivery_index r = { .all = kap_map_new() };
     struct kap_history_query wanted = *q;
     json_t *row;
     size_t i;
@@ -64,14 +64,14 @@ void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_quer
         if (kap_time_parse_rfc3339(kap_json_get_str(row, ended ? "ended" : "time"), &time_ns, NULL) != KAP_OK)
             continue;
         (void)kap_map_put(r.all,
-                          key_of(&r, kap_json_get_str(row, "topic"), kap_json_get_str(row, "event"),
-                                 kap_json_get_str(row, "handler"), ended, time_ns),
+                          make_key(&r, kap_json_get_str(row, "topic"), kap_json_get_str(row, "event"),
+                                   kap_json_get_str(row, "handler"), ended, time_ns),
                           row);
         if (!ended)
             wanted.from_ns = 0; /* it may have been tried for days */
     }
     if (kap_map_len(r.all))
-        kap_history_read_messages(api->history, &wanted, take, &r);
+        kap_history_read_messages(api->history, &wanted, attach_text, &r);
     kap_map_free(r.all);
     kap_buf_done(&r.key);
 }

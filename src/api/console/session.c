@@ -15,11 +15,11 @@
 
 #include <jansson.h>
 
-#define LASTS_NS (7 * 24 * KAP_HOUR)
+#define SESSION_LIFETIME_NS (7 * 24 * KAP_HOUR)
 
 /* --- the calls --- */
 
-static const struct kap_config_http *http_config(const struct kap_api *api)
+static const struct kap_config_http *get_http_config(const struct kap_api *api)
 {
     return api->config ? kap_config_section(api->config, "http") : NULL;
 }
@@ -48,14 +48,14 @@ static void write_server(const struct kap_api *api, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-static void answer_me(const struct kap_api *api, struct kap_request *rq)
+static void reply_user_info(const struct kap_api *api, struct kap_request *rq)
 {
     static const char *const logins[] = { [KAP_LOGIN_NONE] = "",
                                           [KAP_LOGIN_PASSWORD] = "password",
                                           [KAP_LOGIN_SESSION] = "session",
                                           [KAP_LOGIN_TOKEN] = "token",
                                           [KAP_LOGIN_PROXY] = "proxy" };
-    const struct kap_config_http *http = http_config(api);
+    const struct kap_config_http *http = get_http_config(api);
     const struct kap_login *login = kap_request_get_login(rq);
     const struct kap_user u = { kap_request_user(rq), kap_request_is_admin(rq), login->permissions };
     const bool may_read = kap_request_has_permission(rq, KAP_PERMIT_READ);
@@ -82,57 +82,57 @@ static void show_me(void *ctx, struct kap_request *rq)
     if (kap_request_refusal(rq))
         kap_reply_error(rq, 401, "%s", kap_request_refusal(rq));
     else
-        answer_me(ctx, rq);
+        reply_user_info(ctx, rq);
 }
 
 /* "name=..": an empty value takes it away. */
-static void set_cookie(const struct kap_api *api, struct kap_request *rq, const char *value, int64_t lasts_ns)
+static void set_cookie(const struct kap_api *api, struct kap_request *rq, const char *value, int64_t lifetime_ns)
 {
-    const struct kap_config_http *http = http_config(api);
+    const struct kap_config_http *http = get_http_config(api);
     const bool secure = http && (http->https_enabled ||
                                  kap_str_is_nocase(kap_url_split(kap_str_trim(http->console_url)).scheme, "https"));
     kap_reply_cookie(rq, kap_arena_printf(kap_request_arena(rq),
                                           KAP_SESSION_COOKIE "=%s; Path=/; Max-Age=%lld; HttpOnly; SameSite=Strict%s",
-                                          value, (long long)(lasts_ns / KAP_S), secure ? "; Secure" : ""));
+                                          value, (long long)(lifetime_ns / KAP_S), secure ? "; Secure" : ""));
 }
 
-static void give_cookie(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+static void begin_session(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
 {
     const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
     char token[KAP_SESSION_TOKEN + 1];
     struct kap_error err;
     struct kap_user u;
     if (kap_users_get(api->users, name, kap_request_arena(rq), &u, &err) == KAP_OK &&
-        kap_session_begin(api->users, name, now_s, now_s + LASTS_NS / KAP_S, token, &err) == KAP_OK) {
-        set_cookie(api, rq, token, LASTS_NS);
+        kap_session_begin(api->users, name, now_s, now_s + SESSION_LIFETIME_NS / KAP_S, token, &err) == KAP_OK) {
+        set_cookie(api, rq, token, SESSION_LIFETIME_NS);
         kap_request_set_user(rq, u.name, u.admin,
                              &(struct kap_login){ .kind = KAP_LOGIN_SESSION, .permissions = u.permissions });
-        answer_me(api, rq);
+        reply_user_info(api, rq);
     } else {
         kap_reply_error(rq, 500, "%s", err.msg);
     }
 }
 
-struct attempt {
+struct credentials {
     const struct kap_api *api;
     struct kap_str name, password, new_password;
 };
 
 static bool check_password(struct kap_request *rq)
 {
-    const struct attempt *t = kap_request_data(rq);
-    const bool right = kap_users_check(t->api->users, t->name, t->password);
-    if (right) {
-        give_cookie(t->api, rq, t->name);
+    const struct credentials *t = kap_request_data(rq);
+    const bool is_correct = kap_users_check_password(t->api->users, t->name, t->password);
+    if (is_correct) {
+        begin_session(t->api, rq, t->name);
     } else {
         kap_httpd_stats(kap_request_server(rq))->auth_failed++;
         kap_reply_error(rq, 401, "the name or the password is wrong");
     }
-    return right;
+    return is_correct;
 }
 
 /* "": it has none that is a text. */
-static struct kap_str text_of(const json_t *json, const char *key, struct kap_arena *arena)
+static struct kap_str copy_json_string(const json_t *json, const char *key, struct kap_arena *arena)
 {
     return kap_arena_str(arena, kap_json_get_str(json, key));
 }
@@ -140,14 +140,14 @@ static struct kap_str text_of(const json_t *json, const char *key, struct kap_ar
 static void login(void *ctx, struct kap_request *rq)
 {
     struct kap_arena *arena = kap_request_arena(rq);
-    const struct kap_config_http *http = http_config(ctx);
+    const struct kap_config_http *http = get_http_config(ctx);
     const struct kap_str body = kap_request_body(rq);
-    struct attempt *t = KAP_ARENA_NEW(arena, struct attempt);
+    struct credentials *t = KAP_ARENA_NEW(arena, struct credentials);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
-    *t = (struct attempt){ ctx, text_of(json, "name", arena), text_of(json, "password", arena) };
+    *t = (struct credentials){ ctx, copy_json_string(json, "name", arena), copy_json_string(json, "password", arena) };
     json_decref(json);
     if (!http || !http->auth_enabled) {
-        answer_me(ctx, rq);
+        reply_user_info(ctx, rq);
     } else if (t->name.n == 0 || t->password.n == 0) {
         kap_reply_error(rq, 400, "\"name\" and \"password\" are wanted");
     } else {
@@ -164,7 +164,7 @@ static void logout(void *ctx, struct kap_request *rq)
 }
 
 /* The change ends all sessions of the user, so that of the request is replaced. */
-static void store_password(struct kap_request *rq, const struct attempt *t)
+static void store_password(struct kap_request *rq, const struct credentials *t)
 {
     char address[INET6_ADDRSTRLEN];
     const struct kap_actor actor = { t->name, kap_str(kap_request_peer(rq, address)) };
@@ -176,33 +176,33 @@ static void store_password(struct kap_request *rq, const struct attempt *t)
     if (st != KAP_OK)
         kap_reply_failure(rq, st, &err);
     else if (kap_request_get_login(rq)->kind == KAP_LOGIN_SESSION)
-        give_cookie(t->api, rq, t->name);
+        begin_session(t->api, rq, t->name);
     else
-        answer_me(t->api, rq);
+        reply_user_info(t->api, rq);
 }
 
 static bool check_current_password(struct kap_request *rq)
 {
-    const struct attempt *t = kap_request_data(rq);
-    const bool right = t->password.n ? kap_users_check(t->api->users, t->name, t->password)
-                                     : kap_request_get_login(rq)->kind == KAP_LOGIN_PASSWORD;
-    if (right) {
+    const struct credentials *t = kap_request_data(rq);
+    const bool is_correct = t->password.n ? kap_users_check_password(t->api->users, t->name, t->password)
+                                          : kap_request_get_login(rq)->kind == KAP_LOGIN_PASSWORD;
+    if (is_correct) {
         store_password(rq, t);
     } else {
         kap_httpd_stats(kap_request_server(rq))->auth_failed++;
         kap_reply_error(rq, 403, "the current password is %s", t->password.n ? "wrong" : "missing");
     }
-    return right;
+    return is_correct;
 }
 
 static void change_password(void *ctx, struct kap_request *rq)
 {
     struct kap_arena *arena = kap_request_arena(rq);
     const struct kap_str body = kap_request_body(rq);
-    struct attempt *t = KAP_ARENA_NEW(arena, struct attempt);
+    struct credentials *t = KAP_ARENA_NEW(arena, struct credentials);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
-    *t = (struct attempt){ ctx, kap_request_user(rq), text_of(json, "current-password", arena),
-                           text_of(json, "password", arena) };
+    *t = (struct credentials){ ctx, kap_request_user(rq), copy_json_string(json, "current-password", arena),
+                               copy_json_string(json, "password", arena) };
     json_decref(json);
     if (t->name.n == 0 || kap_request_get_login(rq)->is_sso) {
         kap_reply_error(rq, 400, t->name.n ? "users of single sign-on have no password here" : "nobody is logged in");

@@ -21,44 +21,44 @@ struct page {
     const char *filter;
     const struct alert_selection *open;
     int64_t now_ns;
-    struct entry *v;
+    struct entry *entries;
     size_t n, cap;
     struct kap_map *shown; /* entries by ID */
 };
 
-static void add(struct kap_buf *b, const char *name, struct kap_str value)
+static void add_term(struct kap_buf *b, const char *prefix, struct kap_str value)
 {
     if (value.n)
-        kap_buf_addf(b, "%s%.*s ", name, KAP_STR_ARG(value));
+        kap_buf_addf(b, "%s%.*s ", prefix, KAP_STR_ARG(value));
 }
 
 /* What people read of it, and may look for. */
-static bool is_found(const struct kap_silence *s, const char *filter)
+static bool contains_text(const struct kap_silence *s, const char *filter)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    add(&b, "topic=", s->topic);
-    add(&b, "event=", s->event);
+    add_term(&b, "topic=", s->topic);
+    add_term(&b, "event=", s->event);
     for (size_t i = 0; i < s->ntags; i++)
         kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->tags[i].key), KAP_STR_ARG(s->tags[i].value));
     for (size_t i = 0; i < s->nmatchers; i++)
         kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->matchers[i].name), KAP_STR_ARG(s->matchers[i].value));
     for (size_t i = 0; i < s->nalerts; i++)
-        add(&b, "", s->alerts[i].event);
-    add(&b, "", s->comment);
-    add(&b, "", s->author);
+        add_term(&b, "", s->alerts[i].event);
+    add_term(&b, "", s->comment);
+    add_term(&b, "", s->author);
     return b.n && strcasestr(b.p, filter);
 }
 
-static void consider(void *ctx, const struct kap_silence *s)
+static void collect_silence(void *ctx, const struct kap_silence *s)
 {
     struct page *p = ctx;
-    if (s->is_on_it || s->expires_ns <= p->now_ns || (*p->filter && !is_found(s, p->filter)))
+    if (s->is_acknowledgement || s->expires_ns <= p->now_ns || (*p->filter && !contains_text(s, p->filter)))
         return;
-    KAP_GROW(p->v, p->cap, p->n + 1);
-    p->v[p->n++] = (struct entry){ .id = kap_arena_str(p->arena, s->id), .end_ns = s->expires_ns };
+    KAP_GROW(p->entries, p->cap, p->n + 1);
+    p->entries[p->n++] = (struct entry){ .id = kap_arena_str(p->arena, s->id), .end_ns = s->expires_ns };
 }
 
-static void write(void *ctx, const struct kap_silence *s)
+static void render_silence(void *ctx, const struct kap_silence *s)
 {
     const struct page *p = ctx;
     struct entry *e = kap_map_get(p->shown, s->id);
@@ -68,12 +68,12 @@ static void write(void *ctx, const struct kap_silence *s)
     kap_json_init(&j, &e->json, false);
     kap_json_object(&j);
     kap_silence_members_json(s, &j);
-    kap_json_member_cstr(&j, "state", kap_silence_holds_at(s, p->now_ns) ? "holds" : "pending");
-    kap_json_member_u64(&j, "hits", silence_hits(s, p->open));
+    kap_json_member_cstr(&j, "state", kap_silence_is_active_at(s, p->now_ns) ? "holds" : "pending");
+    kap_json_member_u64(&j, "hits", silence_count_hits(s, p->open));
     kap_json_object_end(&j);
 }
 
-static int first_to_end(const void *x, const void *y)
+static int compare_expiry(const void *x, const void *y)
 {
     const struct entry *a = x, *b = y;
     return a->end_ns != b->end_ns ? (a->end_ns > b->end_ns) - (a->end_ns < b->end_ns) : kap_str_cmp(a->id, b->id);
@@ -94,14 +94,14 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     }
     struct page p = { .arena = kap_request_arena(rq), .open = &open, .now_ns = kap_clock_wall(api->clock) };
     p.filter = kap_arena_str(p.arena, kap_request_query(rq, "filter")).p;
-    kap_silences_each(all, consider, &p);
+    kap_silences_each(all, collect_silence, &p);
     if (p.n)
-        qsort(p.v, p.n, sizeof *p.v, first_to_end);
+        qsort(p.entries, p.n, sizeof *p.entries, compare_expiry);
     const size_t from = KAP_MIN(offset, p.n), to = KAP_MIN(p.n, from + limit);
     p.shown = kap_map_new();
     for (size_t i = from; i < to; i++)
-        (void)kap_map_put(p.shown, p.v[i].id, &p.v[i]);
-    kap_silences_each(all, write, &p);
+        (void)kap_map_put(p.shown, p.entries[i].id, &p.entries[i]);
+    kap_silences_each(all, render_silence, &p);
     alert_select_done(&open);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
@@ -109,13 +109,13 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     kap_json_key(&j, "silences");
     kap_json_array(&j);
     for (size_t i = from; i < to; i++) {
-        if (p.v[i].json.n) /* it is still there */
-            kap_json_raw(&j, kap_buf_str(&p.v[i].json));
-        kap_buf_done(&p.v[i].json);
+        if (p.entries[i].json.n) /* it is still there */
+            kap_json_raw(&j, kap_buf_str(&p.entries[i].json));
+        kap_buf_done(&p.entries[i].json);
     }
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_map_free(p.shown);
-    kap_free(p.v);
+    kap_free(p.entries);
     kap_reply_body(rq, 200, NULL);
 }

@@ -8,42 +8,43 @@
 #include "base/mem.h"
 #include "history/history.h"
 
-enum { SHOWN = 200 };
+enum { OPEN_SHOWN_MAX = 200 };
 
 const struct kap_alert_query silence_all_open = { .state = { "free,taken,silenced",
                                                              sizeof "free,taken,silenced" - 1 } };
 
 /* --- one silence, one alert --- */
 
-enum fit { NO, ANY_LEVEL, YES };
+enum match { MATCH_NONE, MATCH_EXCEPT_LEVEL, MATCH_FULL };
 
-static enum fit fit_by_name(const struct kap_silence *s, const struct kap_listed_alert *a, const struct kap_sym *topic)
+static enum match match_named_alert(const struct kap_silence *s, const struct kap_listed_alert *a,
+                                    const struct kap_sym *topic)
 {
     for (size_t i = 0; i < s->nalerts; i++)
         if (kap_str_eq(s->alerts[i].event, a->id) && kap_str_eq(s->alerts[i].topic, kap_sym_str(topic)))
-            return a->level <= s->alerts[i].level ? YES : ANY_LEVEL;
-    return NO;
+            return a->level <= s->alerts[i].level ? MATCH_FULL : MATCH_EXCEPT_LEVEL;
+    return MATCH_NONE;
 }
 
-static enum fit fit_of(const struct kap_silence *s, const struct kap_listed_alert *a)
+static enum match match_alert(const struct kap_silence *s, const struct kap_listed_alert *a)
 {
-    enum fit best = NO;
-    for (size_t i = 0; i < a->ntopics && best != YES; i++) {
+    enum match best = MATCH_NONE;
+    for (size_t i = 0; i < a->ntopics && best != MATCH_FULL; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
-        const enum fit fit = s->nalerts                               ? fit_by_name(s, a, a->topics[i])
-                             : !kap_silence_matches_any_level(s, &ev) ? NO
-                             : kap_silence_matches(s, &ev)            ? YES
-                                                                      : ANY_LEVEL;
-        best = KAP_MAX(best, fit);
+        const enum match match = s->nalerts                               ? match_named_alert(s, a, a->topics[i])
+                                 : !kap_silence_matches_any_level(s, &ev) ? MATCH_NONE
+                                 : kap_silence_matches(s, &ev)            ? MATCH_FULL
+                                                                          : MATCH_EXCEPT_LEVEL;
+        best = KAP_MAX(best, match);
     }
     return best;
 }
 
-size_t silence_hits(const struct kap_silence *s, const struct alert_selection *open)
+size_t silence_count_hits(const struct kap_silence *s, const struct alert_selection *open)
 {
     size_t n = 0;
     for (size_t i = 0; i < open->n; i++)
-        n += fit_of(s, open->items[i].a) == YES;
+        n += match_alert(s, open->items[i].alert) == MATCH_FULL;
     return n;
 }
 
@@ -56,8 +57,8 @@ enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_
     KAP_TRY(alert_select(api, &silence_all_open, arena, &open, err));
     json_t *list = json_array();
     for (size_t i = 0; i < open.n; i++)
-        if (fit_of(s, open.items[i].a) == YES)
-            kap_listed_alert_name(open.items[i].a, (struct kap_silence_alert){ 0 }, list);
+        if (match_alert(s, open.items[i].alert) == MATCH_FULL)
+            kap_listed_alert_add_to_silence(open.items[i].alert, (struct kap_silence_alert){ 0 }, list);
     alert_select_done(&open);
     const size_t n = json_array_size(list);
     json_object_set_new(json, "alerts", list);
@@ -74,72 +75,72 @@ enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_
 /* --- the preview --- */
 
 /* The newest and worst first, as in the list. */
-static int item_cmp(const void *x, const void *y)
+static int compare_items(const void *x, const void *y)
 {
     const struct alert_item *a = x, *b = y;
     if (a->level != b->level)
         return a->level > b->level ? -1 : 1;
-    if (a->a->level_ns != b->a->level_ns)
-        return a->a->level_ns > b->a->level_ns ? -1 : 1;
-    return kap_str_cmp(a->a->id, b->a->id);
+    if (a->alert->level_ns != b->alert->level_ns)
+        return a->alert->level_ns > b->alert->level_ns ? -1 : 1;
+    return kap_str_cmp(a->alert->id, b->alert->id);
 }
 
-static void write_rows(const struct kap_silence *s, struct alert_selection *open, enum fit fit, const char *number,
-                       const char *rows, struct kap_json *j)
+static void write_rows(const struct kap_silence *s, struct alert_selection *open, enum match match,
+                       const char *count_key, const char *rows_key, struct kap_json *j)
 {
     size_t n = 0;
-    kap_json_key(j, rows);
+    kap_json_key(j, rows_key);
     kap_json_array(j);
     for (size_t i = 0; i < open->n; i++) {
-        if (fit_of(s, open->items[i].a) != fit)
+        if (match_alert(s, open->items[i].alert) != match)
             continue;
-        if (n++ < SHOWN)
-            alert_row_json(open, &(struct alert_row){ .items = &open->items[i], .n = 1 }, NULL, j);
+        if (n++ < OPEN_SHOWN_MAX)
+            alert_write_row(open, &(struct alert_row){ .items = &open->items[i], .n = 1 }, NULL, j);
     }
     kap_json_array_end(j);
-    kap_json_member_u64(j, number, n);
+    kap_json_member_u64(j, count_key, n);
 }
 
-static size_t count_fits(const struct kap_silence *s, const struct alert_selection *open, enum fit fit)
+static size_t count_matches(const struct kap_silence *s, const struct alert_selection *open, enum match match)
 {
     size_t n = 0;
     for (size_t i = 0; i < open->n; i++)
-        n += fit_of(s, open->items[i].a) == fit;
+        n += match_alert(s, open->items[i].alert) == match;
     return n;
 }
 
 /* --- what it would have kept back in the last day --- */
 
-enum { HALF_HOURS = 48, KEPT_SHOWN = 20 };
+enum { HALF_HOURS = 48, PREVENTED_SHOWN_MAX = 20 };
 
-struct kept_back {
-    const struct kap_silence *s;
+struct prevented {
+    const struct kap_silence *silence;
     int64_t from_ns;
     size_t count, levels[KAP_LEVEL_CRITICAL + 1], half_hours[HALF_HOURS];
     json_t *alerts; /* by "topic\nid" */
 };
 
-static bool add_kept(void *ctx, const struct kap_recorded_delivery *d)
+static bool count_prevented(void *ctx, const struct kap_recorded_delivery *d)
 {
-    struct kept_back *k = ctx;
+    struct prevented *k = ctx;
     const size_t at = (size_t)KAP_MIN((d->last.at_ns - k->from_ns) / (30 * KAP_MINUTE), HALF_HOURS - 1);
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(d->topic), KAP_STR_ARG(d->event));
-    json_t *known = json_object_get(k->alerts, key.p);
-    if (!d->sent || !known || !(k->s->levels == 0 || k->s->levels >> d->level & 1))
+    json_t *entry = json_object_get(k->alerts, key.p);
+    if (!d->sent || !entry || !(k->silence->levels == 0 || k->silence->levels >> d->level & 1))
         return true;
     k->count++;
     k->levels[d->level]++;
     k->half_hours[at]++;
-    json_object_set_new(known, "count", json_integer(kap_json_get_int(known, "count") + 1));
+    json_object_set_new(entry, "count", json_integer(kap_json_get_int(entry, "count") + 1));
     return true;
 }
 
 /* Which alerts of the last day it is about: their tags stand with the changes of their levels. */
-static bool note_alert(void *ctx, const struct kap_recorded_change *c)
+static bool collect_matching_alert(void *ctx, const struct kap_recorded_change *c)
 {
-    struct kept_back *k = ctx;
-    if (fit_of(k->s, &c->alert) == NO)
+    struct prevented *k = ctx;
+    if (match_alert(k->silence, &c->alert) == MATCH_NONE)
         return true;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     const struct kap_str topic = kap_sym_str(c->alert.topics[0]);
@@ -152,7 +153,7 @@ static bool note_alert(void *ctx, const struct kap_recorded_change *c)
 }
 
 /* What another member has delivered; each knows its own. */
-static void add_theirs(struct kept_back *k, const json_t *theirs)
+static void add_member_counts(struct prevented *k, const json_t *theirs)
 {
     const json_t *levels = json_object_get(theirs, "levels"), *halves = json_object_get(theirs, "half-hours"), *v;
     size_t i;
@@ -167,31 +168,31 @@ static void add_theirs(struct kept_back *k, const json_t *theirs)
         const char *topic = json_string_value(json_object_get(v, "topic"));
         const char *id = json_string_value(json_object_get(v, "id"));
         kap_buf_addf(&key, "%s\n%s", topic ? topic : "", id ? id : "");
-        json_t *known = json_object_get(k->alerts, key.p);
-        const json_int_t n = kap_json_get_int(known, "count");
-        if (!known)
+        json_t *entry = json_object_get(k->alerts, key.p);
+        const json_int_t n = kap_json_get_int(entry, "count");
+        if (!entry)
             json_object_set_new(k->alerts, key.p, json_deep_copy(v));
         else
-            json_object_set_new(known, "count", json_integer(n + kap_json_get_int(v, "count")));
+            json_object_set_new(entry, "count", json_integer(n + kap_json_get_int(v, "count")));
     }
 }
 
-static void ask_others(const struct kap_api *api, struct kap_request *rq, struct kept_back *k)
+static void add_other_members(const struct kap_api *api, struct kap_request *rq, struct prevented *k)
 {
     KAP_AUTO_RESPONSES struct kap_member_responses all = kap_fan_out(
         api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/silences?preview=true"), kap_request_body(rq));
     for (size_t i = 0; i < all.n; i++)
-        add_theirs(k, json_object_get(all.v[i].json, "kept-back"));
+        add_member_counts(k, json_object_get(all.v[i].json, "kept-back"));
 }
 
-static int most_first(const void *x, const void *y)
+static int compare_counts(const void *x, const void *y)
 {
     const json_int_t a = json_integer_value(json_object_get(*(json_t *const *)x, "count")),
                      b = json_integer_value(json_object_get(*(json_t *const *)y, "count"));
     return (a < b) - (a > b);
 }
 
-static void write_most(const struct kept_back *k, struct kap_json *j)
+static void write_top_alerts(const struct prevented *k, struct kap_json *j)
 {
     KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(k->alerts) + 1);
     size_t n = 0;
@@ -202,10 +203,10 @@ static void write_most(const struct kept_back *k, struct kap_json *j)
         if (kap_json_get_int(one, "count"))
             v[n++] = one;
     }
-    qsort(v, n, sizeof *v, most_first);
+    qsort(v, n, sizeof *v, compare_counts);
     kap_json_key(j, "alerts");
     kap_json_array(j);
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)KEPT_SHOWN); i++) {
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)PREVENTED_SHOWN_MAX); i++) {
         char *text = json_dumps(v[i], JSON_COMPACT);
         kap_json_raw(j, kap_str(text));
         free(text);
@@ -213,16 +214,16 @@ static void write_most(const struct kept_back *k, struct kap_json *j)
     kap_json_array_end(j);
 }
 
-static void write_kept_back(const struct kap_api *api, struct kap_request *rq, const struct kap_silence *s,
+static void write_prevented(const struct kap_api *api, struct kap_request *rq, const struct kap_silence *s,
                             struct kap_json *j)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
-    struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
+    struct prevented k = { .silence = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
     struct kap_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
-    kap_merged_list_absent(api, rq, &q);
-    kap_history_read(api->history, &q, &k, note_alert, NULL);
-    kap_history_read(api->history, &q, &k, NULL, add_kept);
-    ask_others(api, rq, &k);
+    kap_merged_list_cover_absent(api, rq, &q);
+    kap_history_read(api->history, &q, &k, collect_matching_alert, NULL);
+    kap_history_read(api->history, &q, &k, NULL, count_prevented);
+    add_other_members(api, rq, &k);
     kap_json_key(j, "kept-back");
     kap_json_object(j);
     kap_json_member_time(j, "from", k.from_ns);
@@ -237,39 +238,39 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
     for (size_t i = 0; i < HALF_HOURS; i++)
         kap_json_u64(j, k.half_hours[i]);
     kap_json_array_end(j);
-    write_most(&k, j);
+    write_top_alerts(&k, j);
     kap_json_object_end(j);
     json_decref(k.alerts);
 }
 
 /* Its end does not matter here. */
-static void add_end(json_t *json)
+static void add_default_duration(json_t *json)
 {
     if (json_is_object(json) && !json_object_get(json, "expires") && !json_object_get(json, "duration"))
         json_object_set_new(json, "duration", json_string("1h"));
 }
 
-void silence_preview(const struct kap_api *api, struct kap_request *rq, json_t *json)
+void silence_reply_preview(const struct kap_api *api, struct kap_request *rq, json_t *json)
 {
     struct kap_silence s;
     struct alert_selection open;
     struct kap_error err;
     struct kap_json j;
-    add_end(json);
+    add_default_duration(json);
     if (kap_silence_make(json, kap_clock_wall(api->clock), &s, &err) != KAP_OK) {
         kap_reply_error(rq, 400, "%s", err.msg);
         return;
     }
     if (alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) == KAP_OK) {
         if (open.n)
-            qsort(open.items, open.n, sizeof *open.items, item_cmp);
+            qsort(open.items, open.n, sizeof *open.items, compare_items);
         kap_reply_json(rq, &j);
         kap_json_object(&j);
-        write_rows(&s, &open, YES, "hits", "events", &j);
-        write_rows(&s, &open, ANY_LEVEL, "loud", "loud-events", &j);
-        kap_json_member_u64(&j, "others", count_fits(&s, &open, NO));
+        write_rows(&s, &open, MATCH_FULL, "hits", "events", &j);
+        write_rows(&s, &open, MATCH_EXCEPT_LEVEL, "loud", "loud-events", &j);
+        kap_json_member_u64(&j, "others", count_matches(&s, &open, MATCH_NONE));
         alert_select_done(&open);
-        write_kept_back(api, rq, &s, &j);
+        write_prevented(api, rq, &s, &j);
         kap_json_object_end(&j);
         kap_reply_body(rq, 200, NULL);
     } else {

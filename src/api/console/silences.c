@@ -27,8 +27,11 @@ static void list_silence(void *ctx, const struct kap_silence *s)
     kap_silence_members_json(s, l->j);
     if (l->open) {
         const bool over = s->expires_ns <= l->now_ns;
-        kap_json_member_cstr(l->j, "state", over ? "ended" : kap_silence_holds_at(s, l->now_ns) ? "holds" : "pending");
-        kap_json_member_u64(l->j, "hits", over ? 0 : silence_hits(s, l->open));
+        kap_json_member_cstr(l->j, "state",
+                             over                                     ? "ended"
+                             : kap_silence_is_active_at(s, l->now_ns) ? "holds"
+                                                                      : "pending");
+        kap_json_member_u64(l->j, "hits", over ? 0 : silence_count_hits(s, l->open));
     }
     kap_json_object_end(l->j);
 }
@@ -96,7 +99,7 @@ static enum kap_status expand_filter(json_t *json, struct kap_error *err)
     if (!json_is_string(text))
         return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
     KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
-    if (kap_alert_filter_fits_untagged(filter) && !has_other_condition(json)) {
+    if (kap_alert_filter_matches_untagged(filter) && !has_other_condition(json)) {
         kap_alert_filter_free(filter);
         return kap_fail(err, KAP_EINVAL,
                         "filter: it would silence all alerts that lack its tags: "
@@ -125,8 +128,8 @@ static enum kap_status check_range(const struct kap_silence *s, const json_t *js
     return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
 }
 
-static enum kap_status make(const struct kap_api *api, json_t *json, struct kap_arena *arena, struct kap_silence *ret,
-                            struct kap_error *err)
+static enum kap_status make_silence(const struct kap_api *api, json_t *json, struct kap_arena *arena,
+                                    struct kap_silence *ret, struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     KAP_TRY(kap_silence_make(json, now_ns, ret, err));
@@ -142,12 +145,12 @@ static enum kap_status make(const struct kap_api *api, json_t *json, struct kap_
     return kap_silence_make(json, now_ns, ret, err);
 }
 
-static void create(const struct kap_api *api, struct kap_request *rq, json_t *json)
+static void store_and_reply(const struct kap_api *api, struct kap_request *rq, json_t *json)
 {
     struct kap_silence s;
     struct kap_error err;
     add_author(rq, json);
-    const enum kap_status status = make(api, json, kap_request_arena(rq), &s, &err);
+    const enum kap_status status = make_silence(api, json, kap_request_arena(rq), &s, &err);
     if (status != KAP_OK) {
         kap_reply_failure(rq, status, &err);
         return;
@@ -174,7 +177,7 @@ static void create_silence(void *ctx, struct kap_request *rq)
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
     if (json == NULL) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
         kap_reply_error(rq, 400, "invalid silence json: %s", problem.p);
         return;
     }
@@ -182,9 +185,9 @@ static void create_silence(void *ctx, struct kap_request *rq)
     if (expand_filter(json, &err) != KAP_OK)
         kap_reply_error(rq, 400, "%s", err.msg);
     else if (preview)
-        silence_preview(ctx, rq, json);
+        silence_reply_preview(ctx, rq, json);
     else
-        create(ctx, rq, json);
+        store_and_reply(ctx, rq, json);
     json_decref(json);
 }
 

@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-enum { USUAL = 50 };
+enum { DEFAULT_LIMIT = 50 };
 
 struct row {
     struct kap_str id;
@@ -28,40 +28,40 @@ struct watching {
     struct kap_alert_filter *filter;
     struct kap_str task, node; /* "": any */
     struct kap_map *by_id;
-    struct row **v;
+    struct row **rows;
     size_t n, cap;
 };
 
-static bool fits(void *ctx, const struct kap_tags *tags)
+static bool matches_tags(void *ctx, const struct kap_tags *tags)
 {
     const struct watching *w = ctx;
     const struct kap_str none = KAP_STR("");
-    return kap_alert_filter_fits(w->filter,
-                                 &(struct kap_listed_alert){ .id = none, .task = none, .message = none, .tags = tags });
+    return kap_alert_filter_matches(
+        w->filter, &(struct kap_listed_alert){ .id = none, .task = none, .message = none, .tags = tags });
 }
 
 /* Several members may run it. */
-static void add(struct watching *w, struct kap_str id, size_t series)
+static void add_task(struct watching *w, struct kap_str id, size_t series)
 {
     struct row *r = kap_map_get(w->by_id, id);
     if (!r) {
         r = KAP_ARENA_NEW(w->arena, struct row);
         r->id = kap_arena_str(w->arena, id);
-        KAP_GROW(w->v, w->cap, w->n + 1);
-        w->v[w->n++] = r;
+        KAP_GROW(w->rows, w->cap, w->n + 1);
+        w->rows[w->n++] = r;
         (void)kap_map_put(w->by_id, r->id, r);
     }
     r->series = KAP_MAX(r->series, series);
 }
 
-static void look_at_task(void *ctx, struct kap_str id)
+static void add_local_task(void *ctx, struct kap_str id)
 {
     struct watching *w = ctx;
-    const struct kap_watched_query which = { .node = w->node, .fits = fits, .ctx = w };
+    const struct kap_watched_query which = { .node = w->node, .matches = matches_tags, .ctx = w };
     size_t series;
     if ((w->task.n == 0 || kap_str_eq(w->task, id)) &&
-        kap_engine_watched(w->api->engine, id, &which, &series, NULL) == KAP_OK && series > 0)
-        add(w, id, series);
+        kap_engine_count_watched(w->api->engine, id, &which, &series, NULL) == KAP_OK && series > 0)
+        add_task(w, id, series);
 }
 
 /* --- tasks that run at other members --- */
@@ -72,10 +72,10 @@ static void add_parameter(struct kap_buf *target, const char *name, struct kap_s
     kap_url_escape(target, value);
 }
 
-static void ask_others(struct watching *w, struct kap_request *rq)
+static void add_remote_tasks(struct watching *w, struct kap_request *rq)
 {
     struct kap_str *elsewhere;
-    if (!w->api->proxy || kap_request_is_inner(rq) ||
+    if (!w->api->proxy || kap_request_is_from_member(rq) ||
         kap_proxy_list_remote_tasks(w->api->proxy, w->arena, &elsewhere) == 0)
         return;
     KAP_AUTO_BUF struct kap_buf target = { 0 };
@@ -90,29 +90,29 @@ static void ask_others(struct watching *w, struct kap_request *rq)
         json_array_foreach(json_object_get(all.v[i].json, "tasks"), k, t)
         {
             const json_t *id = json_object_get(t, "id");
-            add(w, kap_strn(json_string_value(id), json_string_length(id)), (size_t)kap_json_get_int(t, "series"));
+            add_task(w, kap_strn(json_string_value(id), json_string_length(id)), (size_t)kap_json_get_int(t, "series"));
         }
     }
 }
 
 /* --- the list --- */
 
-static void count_open(struct watching *w)
+static void count_open_alerts(struct watching *w)
 {
     const struct kap_alert_query open = { .state = KAP_STR("free,taken,silenced") };
     struct alert_selection s;
     if (alert_select(w->api, &open, w->arena, &s, NULL) != KAP_OK)
         return;
     for (size_t i = 0; i < s.n; i++) {
-        struct row *r = kap_map_get(w->by_id, s.items[i].a->task);
-        if (r && fits(w, s.items[i].a->tags))
+        struct row *r = kap_map_get(w->by_id, s.items[i].alert->task);
+        if (r && matches_tags(w, s.items[i].alert->tags))
             r->open[s.items[i].level]++;
     }
     alert_select_done(&s);
 }
 
 /* Those that alert, the worst first; then those that watch most. */
-static int row_cmp(const void *x, const void *y)
+static int compare_rows(const void *x, const void *y)
 {
     const struct row *a = *(struct row *const *)x, *b = *(struct row *const *)y;
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
@@ -134,7 +134,7 @@ static void write_row(struct kap_json *j, const struct row *r)
     kap_json_object_end(j);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_watching(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct watching w = { .api = api,
@@ -143,7 +143,7 @@ static void list(void *ctx, struct kap_request *rq)
                           .node = kap_request_query(rq, "node") };
     struct kap_json j;
     struct kap_error err;
-    size_t limit = USUAL;
+    size_t limit = DEFAULT_LIMIT;
     if (!kap_query_count(rq, "limit", KAP_PAGE_ROWS, &limit))
         return;
     if (kap_alert_filter_new(kap_request_query(rq, "filter"), &w.filter, &err) != KAP_OK) {
@@ -151,27 +151,27 @@ static void list(void *ctx, struct kap_request *rq)
         return;
     }
     w.by_id = kap_map_new();
-    kap_tasks_each_running(api->tasks, look_at_task, &w);
-    ask_others(&w, rq);
-    count_open(&w);
+    kap_tasks_each_running(api->tasks, add_local_task, &w);
+    add_remote_tasks(&w, rq);
+    count_open_alerts(&w);
     if (w.n)
-        qsort(w.v, w.n, sizeof *w.v, row_cmp);
+        qsort(w.rows, w.n, sizeof *w.rows, compare_rows);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     kap_json_member_u64(&j, "total", w.n);
     kap_json_key(&j, "tasks");
     kap_json_array(&j);
     for (size_t i = 0; i < KAP_MIN(w.n, limit); i++)
-        write_row(&j, w.v[i]);
+        write_row(&j, w.rows[i]);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
-    kap_free(w.v);
+    kap_free(w.rows);
     kap_map_free(w.by_id);
     kap_alert_filter_free(w.filter);
     kap_reply_body(rq, 200, NULL);
 }
 
 const struct kap_route kap_routes_watching[] = {
-    { "GET", "/watching", list, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "filter task node limit" },
+    { "GET", "/watching", list_watching, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "filter task node limit" },
     { 0 },
 };

@@ -8,18 +8,18 @@
 
 #include <assert.h>
 
-#define QUEUED_NS (2500 * KAP_MS)      /* The rest of a write's 4 s is for its processing. */
-#define LEAST_QUEUED_NS (500 * KAP_MS) /* after the listen queue, as a pause of the process is no overload */
-#define PASS_NS (50 * KAP_MS)
+#define MAX_QUEUED_NS (2500 * KAP_MS) /* The rest of a write's 4 s is for its processing. */
+#define MIN_QUEUED_NS (500 * KAP_MS)  /* after the listen queue, as a pause of the process is no overload */
+#define MAX_PASS_NS (50 * KAP_MS)
 #define SLOW_NS KAP_S
 /* A client that closes its connection while it waits for so long has given up, and will repeat its write. */
-#define LEFT_NS (200 * KAP_MS)
+#define CLIENT_LEFT_NS (200 * KAP_MS)
 /* These sizes do not limit the number of hosts: a pending write usually ends within milliseconds. */
 enum {
-    READERS = 8,             /* bodies in a pass */
-    ACCEPTS = 10,            /* the connections that libmicrohttpd accepts in a pass */
-    PENDING_BYTES = 4 << 20, /* 250 usual writes of Telegraf, or 12 full batches */
-    SLOW_BYTES = 256 << 10,  /* the same while a write has been pending for SLOW_NS */
+    MAX_READERS = 8,                /* bodies in a pass */
+    MAX_ACCEPTS = 10,               /* the connections that libmicrohttpd accepts in a pass */
+    MAX_PENDING_BYTES = 4 << 20,    /* 250 usual writes of Telegraf, or 12 full batches */
+    SLOW_PENDING_BYTES = 256 << 10, /* the same while a write has been pending for SLOW_NS */
 };
 
 struct kap_admission_queue { /* exists while its database has writes */
@@ -34,8 +34,8 @@ struct kap_admission {
     LIST_HEAD(queue_list, kap_admission_queue) queues;
     uint64_t pass;
     int64_t pass_began_ns;
-    unsigned readers, former_readers; /* unfinished bodies with data in this pass, and in the previous one */
-    unsigned accepted;                /* connections in this pass */
+    unsigned readers, previous_readers; /* unfinished bodies with data in this pass, and in the previous one */
+    unsigned accepted;                  /* connections in this pass */
 };
 
 struct kap_admission *kap_admission_new(void)
@@ -67,10 +67,11 @@ static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap
     return q;
 }
 
-static bool has_room(const struct kap_admission_queue *q, int64_t now_ns)
+static bool has_capacity(const struct kap_admission_queue *q, int64_t now_ns)
 {
     const struct kap_request *oldest = TAILQ_FIRST(&q->pending);
-    return !oldest || q->pending_bytes < (now_ns - oldest->ticket.since_ns < SLOW_NS ? PENDING_BYTES : SLOW_BYTES);
+    return !oldest ||
+           q->pending_bytes < (now_ns - oldest->ticket.since_ns < SLOW_NS ? MAX_PENDING_BYTES : SLOW_PENDING_BYTES);
 }
 
 /* A client that sends slowly has no data in most passes, and so holds up no other. */
@@ -95,17 +96,18 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const int64_t delay_ns = rq->connection ? kap_connection_take_accept_delay(rq->connection) : 0;
     q->tickets++;
     rq->ticket = (struct kap_admission_ticket){ .stage = KAP_ADMISSION_READING, .queue = q };
-    const bool is_busy = KAP_MAX(a->readers, a->former_readers) >= READERS || now_ns - a->pass_began_ns > PASS_NS;
-    if ((!is_busy && TAILQ_EMPTY(&q->queued) && has_room(q, now_ns)) || kap_request_is_subscription(rq) ||
-        kap_request_stopping(rq))
+    const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
+                         now_ns - a->pass_began_ns > MAX_PASS_NS;
+    if ((!is_busy && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns)) || kap_request_is_subscription(rq) ||
+        kap_request_is_stopping(rq))
         return;
     rq->ticket.stage = KAP_ADMISSION_QUEUED;
     /* The client's time limit has run meanwhile. It would miss a late 204, and its repetition would count again. */
-    const int64_t waited_ns = KAP_MIN(delay_ns, QUEUED_NS - LEAST_QUEUED_NS);
+    const int64_t waited_ns = KAP_MIN(delay_ns, MAX_QUEUED_NS - MIN_QUEUED_NS);
     rq->start_mono -= waited_ns;
     rq->ticket.since_ns = now_ns - waited_ns;
     TAILQ_INSERT_TAIL(&q->queued, rq, ticket.link);
-    kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_BUSY, rq);
     kap_request_suspend(rq);
 }
 
@@ -127,7 +129,7 @@ void kap_admission_end_body(struct kap_request *rq)
     uncount_reader(rq);
     t->stage = KAP_ADMISSION_PENDING;
     t->since_ns = kap_clock_mono(&kap_clock_system);
-    t->bytes = rq->intake ? rq->passed : rq->body.n;
+    t->bytes = rq->intake ? rq->intake_bytes : rq->body.n;
     t->queue->pending_bytes += t->bytes;
     TAILQ_INSERT_TAIL(&t->queue->pending, rq, ticket.link);
 }
@@ -154,7 +156,7 @@ void kap_admission_end_request(struct kap_request *rq)
 static void resume_write(struct kap_request *rq)
 {
     TAILQ_REMOVE(&rq->ticket.queue->queued, rq, ticket.link);
-    kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
     rq->suspended = false;
     kap_request_resume(rq);
 }
@@ -164,19 +166,19 @@ static void resume_write(struct kap_request *rq)
 static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    bool has_place = has_room(q, now_ns);
+    bool can_admit = has_capacity(q, now_ns);
     for (struct kap_request *rq; (rq = TAILQ_FIRST(&q->queued)); resume_write(rq)) {
         struct kap_admission_ticket *t = &rq->ticket;
         t->queued_ns = now_ns - t->since_ns;
-        if (t->queued_ns > QUEUED_NS || kap_request_stopping(rq) ||
-            (has_place && t->queued_ns > LEFT_NS && kap_request_client_left(rq))) {
+        if (t->queued_ns > MAX_QUEUED_NS || kap_request_is_stopping(rq) ||
+            (can_admit && t->queued_ns > CLIENT_LEFT_NS && kap_request_client_left(rq))) {
             t->stage = KAP_ADMISSION_REFUSED;
-            rq->no_room = true;
+            rq->is_body_refused = true;
             kap_request_report_overload(rq);
-        } else if (has_place) {
+        } else if (can_admit) {
             t->stage = KAP_ADMISSION_READING;
             count_reader(a, t);
-            has_place = a->former_readers + a->readers < READERS && a->accepted < ACCEPTS;
+            can_admit = a->previous_readers + a->readers < MAX_READERS && a->accepted < MAX_ACCEPTS;
         } else {
             return;
         }
@@ -196,14 +198,14 @@ void kap_admission_count_connection(struct kap_admission *a)
 
 bool kap_admission_end_pass(struct kap_admission *a)
 {
-    bool some_wait = false;
+    bool has_queued = false;
     a->pass++;
-    a->former_readers = a->readers;
+    a->previous_readers = a->readers;
     a->readers = 0;
     for (struct kap_admission_queue *q = LIST_FIRST(&a->queues); q; q = LIST_NEXT(q, link)) {
         if (!TAILQ_EMPTY(&q->queued))
             serve_queue(a, q);
-        some_wait |= !TAILQ_EMPTY(&q->queued);
+        has_queued |= !TAILQ_EMPTY(&q->queued);
     }
-    return some_wait;
+    return has_queued;
 }

@@ -25,8 +25,8 @@ struct kap_auth {
 /* Who asks, once it is known. */
 struct caller {
     struct kap_str name;
-    struct kap_str token_db; /* a subscription's */
-    bool is_token;
+    struct kap_str subscription_db; /* a subscription's */
+    bool is_subscription;
     struct kap_user user;
     struct kap_login login;
     const char *refusal; /* why no user is logged in; else NULL */
@@ -84,9 +84,9 @@ static struct credentials read_credentials(struct kap_request *rq)
     return c;
 }
 
-static enum kap_gate refuse(struct kap_request *rq, int status, const char *fmt, ...)
+static enum kap_access refuse(struct kap_request *rq, int status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-static enum kap_gate refuse(struct kap_request *rq, int status, const char *fmt, ...)
+static enum kap_access refuse(struct kap_request *rq, int status, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     va_list ap;
@@ -94,102 +94,102 @@ static enum kap_gate refuse(struct kap_request *rq, int status, const char *fmt,
     kap_buf_vaddf(&text, fmt, ap);
     va_end(ap);
     kap_reply_error(rq, status, "%s", text.p);
-    return KAP_GATE_REFUSED;
+    return KAP_ACCESS_REFUSED;
 }
 
-static enum kap_gate unauthorized(struct kap_request *rq, const char *text, struct caller *ret)
+static enum kap_access fail_login(struct kap_request *rq, const char *text, struct caller *ret)
 {
     ret->refusal = kap_arena_str(kap_request_arena(rq), kap_str(text)).p;
-    return KAP_GATE_REFUSED;
+    return KAP_ACCESS_REFUSED;
 }
 
 /* --- who --- */
 
-static enum kap_gate find_user(struct kap_auth *a, struct kap_request *rq, struct kap_str name, struct caller *ret)
+static enum kap_access find_user(struct kap_auth *a, struct kap_request *rq, struct kap_str name, struct caller *ret)
 {
     struct kap_error err;
     ret->name = name;
     if (kap_users_get(a->users, name, kap_request_arena(rq), &ret->user, &err) == KAP_OK)
-        return KAP_GATE_OPEN;
+        return KAP_ACCESS_GRANTED;
     (void)kap_wrap(&err, "retrieving user \"%.*s\" from store", KAP_STR_ARG(name));
-    return unauthorized(rq, err.msg, ret);
+    return fail_login(rq, err.msg, ret);
 }
 
-static enum kap_gate by_password(struct kap_auth *a, struct kap_request *rq, const struct credentials *c, bool may_wait,
-                                 struct caller *ret)
+static enum kap_access verify_password(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                       bool may_wait, struct caller *ret)
 {
     if (c->name.n == 0)
-        return unauthorized(rq, "username required", ret);
-    if (!kap_users_remember(a->users, c->name, c->secret)) {
+        return fail_login(rq, "username required", ret);
+    if (!kap_users_is_password_cached(a->users, c->name, c->secret)) {
         if (!may_wait) {
             kap_request_try_password(rq, c->name);
-            return KAP_GATE_LATER;
+            return KAP_ACCESS_DEFERRED;
         }
-        if (!kap_users_check(a->users, c->name, c->secret)) {
+        if (!kap_users_check_password(a->users, c->name, c->secret)) {
             kap_request_set_wrong_password(rq);
-            return unauthorized(rq, "authorization failed", ret);
+            return fail_login(rq, "authorization failed", ret);
         }
     }
     return find_user(a, rq, c->name, ret);
 }
 
-static enum kap_gate by_bearer(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
-                               struct caller *ret)
+static enum kap_access verify_jwt(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                  struct caller *ret)
 {
     struct kap_error err;
     struct kap_str name;
-    if (kap_jwt_username(c->secret, *atomic_load(&a->secret), kap_clock_wall(a->clock), kap_request_arena(rq), &name,
-                         &err) != KAP_OK)
-        return unauthorized(rq, err.msg, ret);
+    if (kap_jwt_verify(c->secret, *atomic_load(&a->secret), kap_clock_wall(a->clock), kap_request_arena(rq), &name,
+                       &err) != KAP_OK)
+        return fail_login(rq, err.msg, ret);
     return find_user(a, rq, name, ret);
 }
 
-static enum kap_gate by_token(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
-                              struct caller *ret)
+static enum kap_access verify_subscription_token(struct kap_auth *a, struct kap_request *rq,
+                                                 const struct credentials *c, struct caller *ret)
 {
     if (!kap_user_name_valid(c->secret))
-        return unauthorized(rq, "token must be a valid username", ret);
-    if (!kap_users_token(a->users, c->secret, kap_request_arena(rq), &ret->token_db))
-        return unauthorized(rq, "invalid subscription token", ret);
+        return fail_login(rq, "token must be a valid username", ret);
+    if (!kap_users_find_subscription(a->users, c->secret, kap_request_arena(rq), &ret->subscription_db))
+        return fail_login(rq, "invalid subscription token", ret);
     ret->name = KAP_STR(SUBSCRIBER);
-    ret->is_token = true;
-    return KAP_GATE_OPEN;
+    ret->is_subscription = true;
+    return KAP_ACCESS_GRANTED;
 }
 
-static enum kap_gate verify_named_token(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
-                                        struct caller *ret)
+static enum kap_access verify_named_token(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                          struct caller *ret)
 {
     const int64_t now_ns = kap_clock_wall(a->clock);
     struct kap_token token;
     struct kap_error err;
     if (kap_tokens_verify(a->users, kap_str_trim(c->secret), now_ns, kap_request_arena(rq), &token, &err) != KAP_OK)
-        return unauthorized(rq, err.msg, ret);
+        return fail_login(rq, err.msg, ret);
     if (token.is_sso && !kap_sso_allows_token(a->sso, &token, now_ns))
-        return unauthorized(rq, "the token needs [sso], or is older than its max-token-duration", ret);
+        return fail_login(rq, "the token needs [sso], or is older than its max-token-duration", ret);
     ret->user = token.user;
     ret->name = token.user.name;
     ret->login.token = token.name;
     ret->login.is_sso = token.is_sso;
-    return KAP_GATE_OPEN;
+    return KAP_ACCESS_GRANTED;
 }
 
-static enum kap_gate verify_credentials(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
-                                        bool may_wait, struct caller *ret)
+static enum kap_access verify_credentials(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
+                                          bool may_wait, struct caller *ret)
 {
     ret->login.kind = c->method == PASSWORD ? KAP_LOGIN_PASSWORD : KAP_LOGIN_TOKEN;
     switch (c->method) {
-    case PASSWORD: return by_password(a, rq, c, may_wait, ret);
-    case BEARER: return by_bearer(a, rq, c, ret);
+    case PASSWORD: return verify_password(a, rq, c, may_wait, ret);
+    case BEARER: return verify_jwt(a, rq, c, ret);
     case NAMED_TOKEN: return verify_named_token(a, rq, c, ret);
-    case SUBSCRIPTION: return by_token(a, rq, c, ret);
+    case SUBSCRIPTION: return verify_subscription_token(a, rq, c, ret);
     case NO_CREDENTIALS: break;
     }
-    return unauthorized(rq, "unable to parse authentication credentials", ret);
+    return fail_login(rq, "unable to parse authentication credentials", ret);
 }
 
 /* A named token decides alone. Other credentials may be those of a proxy with users of its own, so they yield to the user that
  * it names; and, unless they are right at once, to a session. With a session, a stored user can work behind the proxy. */
-static enum kap_gate identify(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
+static enum kap_access identify_caller(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
 {
     const struct credentials c = read_credentials(rq);
     struct kap_str name;
@@ -197,21 +197,21 @@ static enum kap_gate identify(struct kap_auth *a, struct kap_request *rq, bool m
     if (c.method == NAMED_TOKEN)
         return verify_credentials(a, rq, &c, may_wait, ret);
     if (kap_session_user(a->users, rq, kap_clock_wall(a->clock), &name)) {
-        if (verify_credentials(a, rq, &c, may_wait, ret) == KAP_GATE_OPEN)
-            return KAP_GATE_OPEN;
+        if (verify_credentials(a, rq, &c, may_wait, ret) == KAP_ACCESS_GRANTED)
+            return KAP_ACCESS_GRANTED;
         *ret = (struct caller){ .login.kind = KAP_LOGIN_SESSION };
         return find_user(a, rq, name, ret);
     }
-    const enum kap_status by_proxy = kap_sso_identify_user(a->sso, rq, c.secret, &ret->user, &err);
-    if (by_proxy == KAP_OK) {
+    const enum kap_status sso_status = kap_sso_identify_user(a->sso, rq, c.secret, &ret->user, &err);
+    if (sso_status == KAP_OK) {
         ret->name = ret->user.name;
         ret->login = (struct kap_login){ .kind = KAP_LOGIN_PROXY, .is_sso = true };
-        return KAP_GATE_OPEN;
+        return KAP_ACCESS_GRANTED;
     }
-    if (by_proxy == KAP_ENOTFOUND && c.method == NO_CREDENTIALS && kap_request_flags(rq) & KAP_FOR_ANYBODY)
-        return KAP_GATE_OPEN;
-    const enum kap_gate gate = verify_credentials(a, rq, &c, may_wait, ret);
-    return ret->refusal && by_proxy == KAP_EDENIED ? unauthorized(rq, err.msg, ret) : gate;
+    if (sso_status == KAP_ENOTFOUND && c.method == NO_CREDENTIALS && kap_request_flags(rq) & KAP_FOR_ANYBODY)
+        return KAP_ACCESS_GRANTED;
+    const enum kap_access access = verify_credentials(a, rq, &c, may_wait, ret);
+    return ret->refusal && sso_status == KAP_EDENIED ? fail_login(rq, err.msg, ret) : access;
 }
 
 /* --- whether --- */
@@ -223,14 +223,14 @@ static bool is_below(struct kap_str path, const char *at)
 }
 
 /* "/write" stands at the root as well. */
-static struct kap_str resource(const struct kap_request *rq)
+static struct kap_str get_resource_path(const struct kap_request *rq)
 {
     const struct kap_str path = kap_request_path(rq);
     const size_t base = sizeof KAP_HTTP_BASE - 1;
     return is_below(path, KAP_HTTP_BASE) ? kap_strn(path.p + base, path.n - base) : path;
 }
 
-static const char *privilege(const char *method)
+static const char *get_privilege_name(const char *method)
 {
     return strcmp(method, "GET") == 0 ? "read" : strcmp(method, "DELETE") == 0 ? "delete" : "write";
 }
@@ -246,7 +246,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
     const unsigned route = kap_request_flags(rq), has = kap_user_expand_permissions(&c->user);
     if (c->user.admin || route & KAP_FOR_LOGIN)
         return true;
-    if (c->is_token)
+    if (c->is_subscription)
         return (route & (KAP_FOR_ANYBODY | KAP_FOR_USERS | KAP_FOR_WRITERS)) != 0;
     if (route & KAP_FOR_ACCOUNTS)
         return has != KAP_PERMIT_NONE && c->login.kind != KAP_LOGIN_TOKEN;
@@ -257,7 +257,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
 }
 
-static enum kap_gate refuse_route(struct kap_request *rq, const struct caller *c)
+static enum kap_access refuse_route(struct kap_request *rq, const struct caller *c)
 {
     const struct kap_str path = kap_request_path(rq), token = c->login.token;
     const unsigned route = kap_request_flags(rq);
@@ -271,57 +271,58 @@ static enum kap_gate refuse_route(struct kap_request *rq, const struct caller *c
     if (route & KAP_FOR_API && c->user.permissions & KAP_PERMIT_READ)
         return refuse(rq, 403, "%s may read only", who);
     return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"", who,
-                  privilege(kap_request_method(rq)), KAP_STR_ARG(path));
+                  get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path));
 }
 
-static enum kap_gate authorize(struct kap_request *rq, const struct caller *c)
+static enum kap_access authorize(struct kap_request *rq, const struct caller *c)
 {
     if (!may_call(rq, c))
         return refuse_route(rq, c);
-    if (c->is_token)
-        kap_request_restrict(rq, c->token_db);
-    return KAP_GATE_OPEN;
+    if (c->is_subscription)
+        kap_request_restrict(rq, c->subscription_db);
+    return KAP_ACCESS_GRANTED;
 }
 
 /* --- the gate --- */
 
 static bool makes_first_admin(struct kap_auth *a, struct kap_request *rq)
 {
-    return strcmp(kap_request_method(rq), "POST") == 0 && kap_str_is(resource(rq), "/users") &&
+    return strcmp(kap_request_method(rq), "POST") == 0 && kap_str_is(get_resource_path(rq), "/users") &&
            kap_request_is_local(rq) && !a->has_sso_admins && !kap_users_has_admin(a->users);
 }
 
-static enum kap_gate refuse_credentials(struct kap_request *rq, const char *why)
+static enum kap_access refuse_credentials(struct kap_request *rq, const char *why)
 {
     kap_httpd_stats(kap_request_server(rq))->auth_failed++;
     /* Calendar programs log in only when they are asked to. Elsewhere a browser would show its own dialog over the page. */
-    if (kap_str_has_prefix(resource(rq), KAP_STR("/oncall/")) && kap_str_has_suffix(resource(rq), KAP_STR(".ics")))
+    if (kap_str_has_prefix(get_resource_path(rq), KAP_STR("/oncall/")) &&
+        kap_str_has_suffix(get_resource_path(rq), KAP_STR(".ics")))
         kap_reply_header(rq, "WWW-Authenticate", "Basic realm=\"Kapacitor\", charset=\"UTF-8\"");
     if (!(kap_request_flags(rq) & KAP_FOR_LOGIN))
         return refuse(rq, 401, "%s", why);
     kap_request_set_refusal(rq, why);
-    return KAP_GATE_OPEN;
+    return KAP_ACCESS_GRANTED;
 }
 
-static enum kap_gate check(void *ctx, struct kap_request *rq, bool may_wait)
+static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_wait)
 {
     struct kap_auth *a = ctx;
     struct caller c = { 0 };
     if (kap_request_flags(rq) & KAP_FOR_LINKS)
-        return KAP_GATE_OPEN;
+        return KAP_ACCESS_GRANTED;
     if (makes_first_admin(a, rq)) {
         kap_request_set_user(rq, KAP_STR(""), false, &c.login);
         return kap_request_is_relayed(rq)
                    ? refuse(rq, 401,
                             "the first admin is made on this machine itself, not by a web page or through a proxy: "
                             "kapacitor user add NAME -type admin")
-                   : KAP_GATE_OPEN;
+                   : KAP_ACCESS_GRANTED;
     }
-    const enum kap_gate gate = identify(a, rq, may_wait, &c);
+    const enum kap_access access = identify_caller(a, rq, may_wait, &c);
     if (c.refusal)
         return refuse_credentials(rq, c.refusal);
-    if (gate != KAP_GATE_OPEN || c.login.kind == KAP_LOGIN_NONE) /* The route needs no login. */
-        return gate;
+    if (access != KAP_ACCESS_GRANTED || c.login.kind == KAP_LOGIN_NONE) /* The route needs no login. */
+        return access;
     c.login.permissions = c.user.permissions;
     kap_request_set_user(rq, c.name, c.user.admin, &c.login);
     return authorize(rq, &c);
@@ -332,12 +333,12 @@ struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *sha
 {
     struct kap_auth *a = KAP_NEW(struct kap_auth);
     a->users = users;
-    kap_auth_secret(a, shared_secret);
+    kap_auth_set_secret(a, shared_secret);
     a->clock = clock;
     return a;
 }
 
-void kap_auth_secret(struct kap_auth *a, const struct kap_str *shared_secret)
+void kap_auth_set_secret(struct kap_auth *a, const struct kap_str *shared_secret)
 {
     atomic_store(&a->secret, shared_secret);
 }
@@ -355,7 +356,7 @@ void kap_auth_free(struct kap_auth *a)
     kap_free(a);
 }
 
-void kap_auth_guard(struct kap_auth *a, struct kap_httpd *h)
+void kap_auth_install(struct kap_auth *a, struct kap_httpd *h)
 {
-    kap_httpd_guard(h, check, a);
+    kap_httpd_set_access_check(h, check_access, a);
 }

@@ -20,10 +20,10 @@ struct kap_config;
 struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *shared_secret,
                               const struct kap_clock *clock);
 /* From now on tokens are signed with this secret. */
-void kap_auth_secret(struct kap_auth *a, const struct kap_str *shared_secret);
+void kap_auth_set_secret(struct kap_auth *a, const struct kap_str *shared_secret);
 void kap_auth_free(struct kap_auth *a); /* NULL is fine */
 /* Both before the server starts. */
 void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config);
-void kap_auth_guard(struct kap_auth *a, struct kap_httpd *h);
+void kap_auth_install(struct kap_auth *a, struct kap_httpd *h);
 
 #endif

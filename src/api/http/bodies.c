@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/lock.h"
 
-enum { SPARE_BODIES = 4, SPARE_LEAST_BYTES = 64 << 10, SPARE_MOST_BYTES = 2 << 20 };
+enum { FREE_LIST_MAX = 4, MIN_REUSED_BYTES = 64 << 10, MAX_REUSED_BYTES = 2 << 20 };
 
 #define ORDINARY_BYTES ((size_t)16 << 20)   /* that each request may have */
 #define ORDINARY_BUDGET ((size_t)768 << 20) /* all of these: 48 requests that need all of it, thousands of usual ones */
@@ -11,12 +11,12 @@ enum { SPARE_BODIES = 4, SPARE_LEAST_BYTES = 64 << 10, SPARE_MOST_BYTES = 2 << 2
 
 struct kap_bodies {
     kap_mutex lock;
-    struct kap_buf spare[SPARE_BODIES];
-    unsigned nspare;
-    bool taken; /* a spare one, since the last look */
-    size_t ordinary, large;
+    struct kap_buf free_list[FREE_LIST_MAX];
+    unsigned nfree;
+    bool was_reused; /* a spare one, since the last look */
+    size_t ordinary_bytes, large_bytes;
     size_t ordinary_budget, large_budget; /* On a small machine each is an eighth of its memory. */
-    bool has_largest;
+    bool has_exempt_request;
 };
 
 struct kap_bodies *kap_bodies_new(size_t memory_bytes)
@@ -29,44 +29,44 @@ struct kap_bodies *kap_bodies_new(size_t memory_bytes)
     return b;
 }
 
-static void drop_spare(struct kap_bodies *b)
+static void clear_free_list(struct kap_bodies *b)
 {
-    while (b->nspare)
-        kap_buf_done(&b->spare[--b->nspare]);
+    while (b->nfree)
+        kap_buf_done(&b->free_list[--b->nfree]);
 }
 
 void kap_bodies_free(struct kap_bodies *b)
 {
-    drop_spare(b);
+    clear_free_list(b);
     kap_mutex_destroy(&b->lock);
     kap_free(b);
 }
 
 /* --- buffers --- */
 
-void kap_bodies_take(struct kap_bodies *b, struct kap_buf *body)
+void kap_bodies_reuse_buffer(struct kap_bodies *b, struct kap_buf *body)
 {
     kap_lock(&b->lock);
-    if (b->nspare) {
+    if (b->nfree) {
         const size_t max = body->max;
-        *body = b->spare[--b->nspare];
+        *body = b->free_list[--b->nfree];
         body->max = max;
-        b->taken = true;
+        b->was_reused = true;
     }
     kap_unlock(&b->lock);
 }
 
-bool kap_bodies_give(struct kap_bodies *b, struct kap_buf *body)
+bool kap_bodies_release_buffer(struct kap_bodies *b, struct kap_buf *body)
 {
-    if (body->cap < SPARE_LEAST_BYTES || body->cap > SPARE_MOST_BYTES) {
+    if (body->cap < MIN_REUSED_BYTES || body->cap > MAX_REUSED_BYTES) {
         kap_buf_done(body);
         return false;
     }
     kap_buf_reset(body);
     kap_lock(&b->lock);
-    const bool keep = b->nspare < SPARE_BODIES;
+    const bool keep = b->nfree < FREE_LIST_MAX;
     if (keep) {
-        b->spare[b->nspare++] = *body;
+        b->free_list[b->nfree++] = *body;
         *body = (struct kap_buf){ 0 };
     }
     kap_unlock(&b->lock);
@@ -77,10 +77,10 @@ bool kap_bodies_give(struct kap_bodies *b, struct kap_buf *body)
 bool kap_bodies_tidy(struct kap_bodies *b)
 {
     kap_lock(&b->lock);
-    if (!b->taken)
-        drop_spare(b);
-    b->taken = false;
-    const bool left = b->nspare > 0;
+    if (!b->was_reused)
+        clear_free_list(b);
+    b->was_reused = false;
+    const bool left = b->nfree > 0;
     kap_unlock(&b->lock);
     return left;
 }
@@ -93,36 +93,36 @@ static size_t ordinary_part(size_t bytes)
 }
 
 /* With the lock held. */
-static bool has_room(struct kap_bodies *b, struct kap_body_share *share, size_t ordinary, size_t large)
+static bool check_budgets(struct kap_bodies *b, struct kap_body_share *share, size_t ordinary, size_t large)
 {
     if (ordinary > ordinary_part(share->bytes) &&
-        b->ordinary + ordinary - ordinary_part(share->bytes) > b->ordinary_budget)
+        b->ordinary_bytes + ordinary - ordinary_part(share->bytes) > b->ordinary_budget)
         return false;
-    const size_t own = share->bytes - ordinary_part(share->bytes);
-    if (share->is_largest || large <= own || b->large - own + large <= b->large_budget)
+    const size_t old_large = share->bytes - ordinary_part(share->bytes);
+    if (share->may_exceed_budget || large <= old_large || b->large_bytes - old_large + large <= b->large_budget)
         return true;
-    if (b->has_largest)
+    if (b->has_exempt_request)
         return false;
-    b->has_largest = share->is_largest = true;
-    b->large -= own; /* its part does not count against others */
+    b->has_exempt_request = share->may_exceed_budget = true;
+    b->large_bytes -= old_large; /* its part does not count against others */
     return true;
 }
 
-bool kap_bodies_hold(struct kap_bodies *b, struct kap_body_share *share, size_t bytes)
+bool kap_bodies_set_charge(struct kap_bodies *b, struct kap_body_share *share, size_t bytes)
 {
     if (bytes == share->bytes)
         return true;
     const size_t ordinary = ordinary_part(bytes), large = bytes - ordinary;
     kap_lock(&b->lock);
-    const bool room = has_room(b, share, ordinary, large);
-    if (room) {
-        b->ordinary += ordinary - ordinary_part(share->bytes);
-        if (!share->is_largest)
-            b->large += large - (share->bytes - ordinary_part(share->bytes));
+    const bool fits = check_budgets(b, share, ordinary, large);
+    if (fits) {
+        b->ordinary_bytes += ordinary - ordinary_part(share->bytes);
+        if (!share->may_exceed_budget)
+            b->large_bytes += large - (share->bytes - ordinary_part(share->bytes));
         share->bytes = bytes;
-        if (bytes == 0 && share->is_largest)
-            b->has_largest = share->is_largest = false;
+        if (bytes == 0 && share->may_exceed_budget)
+            b->has_exempt_request = share->may_exceed_budget = false;
     }
     kap_unlock(&b->lock);
-    return room;
+    return fits;
 }

@@ -16,20 +16,20 @@ struct kap_bodies;
 
 struct kap_body_share { /* of one request; zero at first */
     size_t bytes;
-    bool is_largest; /* the one that may exceed the budget */
+    bool may_exceed_budget; /* the one that may exceed the budget */
 };
 
 struct kap_bodies *kap_bodies_new(size_t memory_bytes); /* owned; the memory is that of the process */
 void kap_bodies_free(struct kap_bodies *b);
 
 /* A buffer of an earlier body for an empty one, if there is one. */
-void kap_bodies_take(struct kap_bodies *b, struct kap_buf *body);
+void kap_bodies_reuse_buffer(struct kap_bodies *b, struct kap_buf *body);
 /* Returns a buffer. True: it is kept, and the caller has to call kap_bodies_tidy() later. */
-bool kap_bodies_give(struct kap_bodies *b, struct kap_buf *body);
+bool kap_bodies_release_buffer(struct kap_bodies *b, struct kap_buf *body);
 /* Frees the buffers when none was taken since the last call. True: some are left, to be looked at again. */
 bool kap_bodies_tidy(struct kap_bodies *b);
 
 /* A request holds so many bytes from now on; 0 at its end. False: there is no room, the share is as it was. */
-bool kap_bodies_hold(struct kap_bodies *b, struct kap_body_share *share, size_t bytes);
+bool kap_bodies_set_charge(struct kap_bodies *b, struct kap_body_share *share, size_t bytes);
 
 #endif

@@ -14,7 +14,7 @@ struct kap_certificate {
     gnutls_pcert_st chain[MAX_CHAIN];
     unsigned n;
     gnutls_privkey_t key;
-    struct kap_certificate *before; /* keeps it reachable */
+    struct kap_certificate *previous; /* keeps it reachable */
 };
 
 static _Atomic(struct kap_certificate *) current;
@@ -36,7 +36,7 @@ static enum kap_status read_pem(const char *path, struct kap_buf *out, struct ka
 }
 
 /* Do they belong together? The library checks it for credentials only. */
-static int try_pair(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
+static int check_key_pair(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
 {
     gnutls_certificate_credentials_t credentials;
     int status = gnutls_certificate_allocate_credentials(&credentials);
@@ -57,7 +57,7 @@ enum kap_status kap_certificate_read(const char *certificate, const char *key, s
     const gnutls_datum_t secret = { (unsigned char *)key_pem.p, (unsigned)key_pem.n };
     struct kap_certificate *c = KAP_NEW(struct kap_certificate);
     c->n = MAX_CHAIN;
-    int status = try_pair(&chain, &secret);
+    int status = check_key_pair(&chain, &secret);
     if (status >= 0)
         status = gnutls_pcert_list_import_x509_raw(c->chain, &c->n, &chain, GNUTLS_X509_FMT_PEM, 0);
     if (status >= 0)
@@ -78,7 +78,7 @@ enum kap_status kap_certificate_read(const char *certificate, const char *key, s
 void kap_certificate_use(struct kap_certificate *c)
 {
     if (c)
-        c->before = atomic_load(&current);
+        c->previous = atomic_load(&current);
     atomic_store(&current, c);
 }
 

@@ -18,18 +18,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PAUSE_MS 100  /* between two looks at all connections */
-#define SOON_MS 1000  /* while a request does not get on */
-#define LATER_MS 5000 /* while connections are open */
+#define MIN_CHECK_MS 100   /* between two looks at all connections */
+#define FAST_CHECK_MS 1000 /* while a request does not get on */
+#define SLOW_CHECK_MS 5000 /* while connections are open */
 
 struct kap_connection {
-    struct kap_connections *watch;
+    struct kap_connections *watchdog;
     int fd;
-    int64_t unaccepted_ns;    /* see kap_connection_take_accept_delay() */
+    int64_t accept_delay_ns;  /* see kap_connection_take_accept_delay() */
     _Atomic int64_t since_ns; /* in this stage, or of the last piece */
     _Atomic enum kap_connection_stage stage;
     struct kap_request *rq; /* the rest is guarded by the lock */
-    bool hung_up, cut;
+    bool is_hung_up, is_shut_down;
     struct kap_connection *next, *prev;
 };
 
@@ -41,7 +41,7 @@ struct kap_connections {
     struct kap_connection *first;
     struct kap_connection **by_fd;
     size_t nby_fd, n;
-    bool stopping;
+    bool is_stopping;
 };
 
 static int64_t now_ns(void)
@@ -61,8 +61,8 @@ bool kap_connection_is_hung_up(const struct kap_connection *c)
 static bool peer_is_gone(struct kap_connection *c)
 {
     int unread = 0;
-    c->hung_up = kap_connection_is_hung_up(c);
-    return c->hung_up && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0;
+    c->is_hung_up = kap_connection_is_hung_up(c);
+    return c->is_hung_up && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0;
 }
 
 static bool took_too_long(const struct kap_connection_limits *l, enum kap_connection_stage stage, int64_t age_ns)
@@ -77,26 +77,26 @@ static bool took_too_long(const struct kap_connection_limits *l, enum kap_connec
     return false;
 }
 
-static void cut(struct kap_connection *c, enum kap_connection_stage stage)
+static void shut_down_connection(struct kap_connection *c, enum kap_connection_stage stage)
 {
-    c->cut = true;
+    c->is_shut_down = true;
     shutdown(c->fd, SHUT_RDWR);
     if (stage == KAP_CONNECTION_STREAM && c->rq)
         kap_request_abandon(c->rq);
 }
 
 /* Returns whether the connection should be looked at again soon. */
-static bool look_at(struct kap_connection *c, int64_t now)
+static bool check_connection(struct kap_connection *c, int64_t now)
 {
-    const struct kap_connection_limits *l = &c->watch->limits;
+    const struct kap_connection_limits *l = &c->watchdog->limits;
     const enum kap_connection_stage stage = c->stage;
     const int64_t age_ns = now - c->since_ns;
-    if (c->cut)
+    if (c->is_shut_down)
         return false;
     if (took_too_long(l, stage, age_ns) ||
-        (c->hung_up && stage != KAP_CONNECTION_BUSY && age_ns > l->hung_up_ns && peer_is_gone(c)))
-        cut(c, stage);
-    return c->hung_up || stage == KAP_CONNECTION_HEAD || stage == KAP_CONNECTION_BODY;
+        (c->is_hung_up && stage != KAP_CONNECTION_BUSY && age_ns > l->hung_up_ns && peer_is_gone(c)))
+        shut_down_connection(c, stage);
+    return c->is_hung_up || stage == KAP_CONNECTION_HEAD || stage == KAP_CONNECTION_BODY;
 }
 
 /* --- the thread --- */
@@ -109,30 +109,30 @@ static void note_hang_ups(struct kap_connections *w, const struct epoll_event *e
         if (fd == w->wake)
             (void)!read(w->wake, &count, sizeof count);
         else if ((size_t)fd < w->nby_fd && w->by_fd[fd])
-            w->by_fd[fd]->hung_up = true;
+            w->by_fd[fd]->is_hung_up = true;
     }
 }
 
-static int look_at_all(struct kap_connections *w)
+static int check_all_connections(struct kap_connections *w)
 {
     const int64_t now = now_ns();
     bool soon = false;
     for (struct kap_connection *c = w->first; c; c = c->next)
-        soon |= look_at(c, now);
-    return soon ? SOON_MS : w->first ? LATER_MS : -1;
+        soon |= check_connection(c, now);
+    return soon ? FAST_CHECK_MS : w->first ? SLOW_CHECK_MS : -1;
 }
 
 /* Thousands of clients may hang up in a second, so the list is not read for each. */
-static void *watch(void *arg)
+static void *run_watchdog(void *arg)
 {
     struct kap_connections *w = arg;
     struct epoll_event events[64];
     kap_lock(&w->lock);
-    for (int64_t looked_ns = 0; !w->stopping;) {
-        const bool is_due = now_ns() - looked_ns >= PAUSE_MS * KAP_MS;
-        const int timeout_ms = is_due ? look_at_all(w) : PAUSE_MS;
+    for (int64_t checked_ns = 0; !w->is_stopping;) {
+        const bool is_due = now_ns() - checked_ns >= MIN_CHECK_MS * KAP_MS;
+        const int timeout_ms = is_due ? check_all_connections(w) : MIN_CHECK_MS;
         if (is_due)
-            looked_ns = now_ns();
+            checked_ns = now_ns();
         kap_unlock(&w->lock);
         const int n = epoll_wait(w->epoll, events, KAP_COUNT(events), timeout_ms);
         kap_lock(&w->lock);
@@ -142,7 +142,7 @@ static void *watch(void *arg)
     return NULL;
 }
 
-static void wake(struct kap_connections *w)
+static void wake_watchdog(struct kap_connections *w)
 {
     const uint64_t one = 1;
     (void)!write(w->wake, &one, sizeof one);
@@ -171,7 +171,7 @@ enum kap_status kap_connections_new(const struct kap_connection_limits *limits, 
     w->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     kap_mutex_init(&w->lock, "http/connections");
     if (w->epoll < 0 || w->wake < 0 || !add_fd(w, w->wake, EPOLLIN) ||
-        kap_thread_start(&w->thread, "http watch", watch, w) != 0) {
+        kap_thread_start(&w->thread, "http watch", run_watchdog, w) != 0) {
         const enum kap_status st = kap_fail(err, KAP_EIO, "cannot watch HTTP connections: %s", strerror(errno));
         close_fds(w);
         kap_mutex_destroy(&w->lock);
@@ -187,9 +187,9 @@ void kap_connections_free(struct kap_connections *w)
     if (w == NULL)
         return;
     kap_lock(&w->lock);
-    w->stopping = true;
+    w->is_stopping = true;
     kap_unlock(&w->lock);
-    wake(w);
+    wake_watchdog(w);
     kap_thread_join(w->thread);
     close_fds(w);
     kap_mutex_destroy(&w->lock);
@@ -197,7 +197,7 @@ void kap_connections_free(struct kap_connections *w)
     kap_free(w);
 }
 
-size_t kap_connections_open(struct kap_connections *w)
+size_t kap_connections_count(struct kap_connections *w)
 {
     kap_lock(&w->lock);
     const size_t n = w->n;
@@ -227,17 +227,17 @@ static int64_t read_accept_delay(int fd)
 
 int64_t kap_connection_take_accept_delay(struct kap_connection *c)
 {
-    const int64_t delay_ns = c->unaccepted_ns;
-    c->unaccepted_ns = 0;
+    const int64_t delay_ns = c->accept_delay_ns;
+    c->accept_delay_ns = 0;
     return delay_ns;
 }
 
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
 {
     struct kap_connection *c = KAP_NEW(struct kap_connection);
-    c->watch = w;
+    c->watchdog = w;
     c->fd = fd;
-    c->unaccepted_ns = read_accept_delay(fd);
+    c->accept_delay_ns = read_accept_delay(fd);
     c->since_ns = now_ns();
     kap_lock(&w->lock);
     index_fd(w, c);
@@ -245,19 +245,19 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
     if (w->first)
         w->first->prev = c;
     w->first = c;
-    const bool alone = w->n++ == 0;
+    const bool is_first = w->n++ == 0;
     /* the library's own epoll has it as well */
     if (!add_fd(w, fd, EPOLLRDHUP | EPOLLET))
-        c->hung_up = true; /* looked at every second instead */
+        c->is_hung_up = true; /* looked at every second instead */
     kap_unlock(&w->lock);
-    if (alone)
-        wake(w);
+    if (is_first)
+        wake_watchdog(w);
     return c;
 }
 
 void kap_connection_close(struct kap_connection *c)
 {
-    struct kap_connections *w = c->watch;
+    struct kap_connections *w = c->watchdog;
     kap_lock(&w->lock);
     epoll_ctl(w->epoll, EPOLL_CTL_DEL, c->fd, NULL);
     w->by_fd[c->fd] = NULL;
@@ -276,9 +276,9 @@ void kap_connection_refuse(struct kap_connection *c, const char *bytes)
 {
     if (bytes)
         (void)!send(c->fd, bytes, strlen(bytes), MSG_NOSIGNAL | MSG_DONTWAIT);
-    kap_lock(&c->watch->lock);
-    c->cut = true;
-    kap_unlock(&c->watch->lock);
+    kap_lock(&c->watchdog->lock);
+    c->is_shut_down = true;
+    kap_unlock(&c->watchdog->lock);
     shutdown(c->fd, SHUT_RDWR);
 }
 
@@ -287,7 +287,7 @@ int64_t kap_connection_get_stage_age(const struct kap_connection *c)
     return now_ns() - c->since_ns;
 }
 
-void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq)
+void kap_connection_set_stage(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq)
 {
     if (c == NULL)
         return;
@@ -295,7 +295,7 @@ void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage
     const enum kap_connection_stage before = atomic_exchange(&c->stage, stage);
     if (before != KAP_CONNECTION_STREAM && stage != KAP_CONNECTION_STREAM)
         return;
-    kap_lock(&c->watch->lock);
+    kap_lock(&c->watchdog->lock);
     c->rq = stage == KAP_CONNECTION_STREAM ? rq : NULL;
-    kap_unlock(&c->watch->lock);
+    kap_unlock(&c->watchdog->lock);
 }

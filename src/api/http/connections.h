@@ -40,7 +40,7 @@ struct kap_connection_limits {
 enum kap_status kap_connections_new(const struct kap_connection_limits *limits, struct kap_connections **ret,
                                     struct kap_error *err);
 void kap_connections_free(struct kap_connections *w); /* NULL is fine; all connections must be closed */
-size_t kap_connections_open(struct kap_connections *w);
+size_t kap_connections_count(struct kap_connections *w);
 
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);
 void kap_connection_close(struct kap_connection *c);
@@ -52,6 +52,6 @@ int64_t kap_connection_take_accept_delay(struct kap_connection *c);
 void kap_connection_refuse(struct kap_connection *c, const char *bytes);
 /* Also for every piece that arrives. `rq`: whose stream is abandoned when its peer hangs up; borrowed until the stage
  * is another. NULL `c` is fine. */
-void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq);
+void kap_connection_set_stage(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq);
 
 #endif

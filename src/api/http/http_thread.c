@@ -27,17 +27,17 @@ struct kap_http_thread {
     struct MHD_Daemon *daemon;
     pthread_t thread;
     int wake;
-    _Atomic bool stopping;
+    _Atomic bool is_stopping;
     struct kap_http_watch *watches;
     int64_t watched_ns;
-    int64_t pauses_until_ns, hurries_until_ns;
+    int64_t pause_until_ns, no_pause_until_ns;
     struct kap_admission *admission;
 };
 
 static _Thread_local struct kap_http_thread *current;
 
 /* For poll(). */
-static int patience_ms(struct MHD_Daemon *daemon)
+static int get_timeout_ms(struct MHD_Daemon *daemon)
 {
     MHD_UNSIGNED_LONG_LONG ms;
     if (MHD_get_timeout(daemon, &ms) == MHD_NO)
@@ -46,7 +46,7 @@ static int patience_ms(struct MHD_Daemon *daemon)
 }
 
 /* The library only wakes threads of its own. */
-static void wake(struct kap_http_thread *t)
+static void wake_thread(struct kap_http_thread *t)
 {
     const uint64_t one = 1;
     (void)!write(t->wake, &one, sizeof one);
@@ -57,29 +57,29 @@ void kap_http_thread_note_client(int64_t idle_ns)
     struct kap_http_thread *t = current;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     if (idle_ns < AGENT_IDLE_NS) {
-        t->hurries_until_ns = now_ns + 2 * PERIOD_NS;
-        t->pauses_until_ns = 0;
-    } else if (now_ns >= t->hurries_until_ns) {
-        t->pauses_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS; /* All threads wake together. */
+        t->no_pause_until_ns = now_ns + 2 * PERIOD_NS;
+        t->pause_until_ns = 0;
+    } else if (now_ns >= t->no_pause_until_ns) {
+        t->pause_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS; /* All threads wake together. */
     }
 }
 
 static int compute_pause_ms(const struct kap_http_thread *t)
 {
-    const int64_t left_ns = t->pauses_until_ns ? t->pauses_until_ns - kap_clock_mono(&kap_clock_system) : 0;
+    const int64_t left_ns = t->pause_until_ns ? t->pause_until_ns - kap_clock_mono(&kap_clock_system) : 0;
     if (left_ns <= 0 ||
         MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections < MANY_CONNECTIONS)
         return 0;
     return (int)(left_ns / KAP_MS) + 1;
 }
 
-static void wait_for_work(struct kap_http_thread *t, int ready, bool writes_wait)
+static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes)
 {
-    struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
-    int ms = patience_ms(t->daemon);
-    if ((t->watches || writes_wait) && (ms < 0 || ms > WATCH_MS))
+    struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
+    int ms = get_timeout_ms(t->daemon);
+    if ((t->watches || has_queued_writes) && (ms < 0 || ms > WATCH_MS))
         ms = WATCH_MS;
-    const int pause_ms = ms != 0 && !writes_wait ? compute_pause_ms(t) : 0;
+    const int pause_ms = ms != 0 && !has_queued_writes ? compute_pause_ms(t) : 0;
     if (pause_ms) {
         ms = pause_ms;
         fds[0].fd = -1;
@@ -119,16 +119,16 @@ static void call_watches(struct kap_http_thread *t)
         w->fn(w->ctx);
 }
 
-static void *serve(void *arg)
+static void *run_event_loop(void *arg)
 {
     struct kap_http_thread *t = current = arg;
-    const int ready = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
-    while (!t->stopping) {
+    const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    while (!t->is_stopping) {
         kap_admission_begin_pass(t->admission);
         MHD_run(t->daemon);
         if (t->watches)
             call_watches(t);
-        wait_for_work(t, ready, kap_admission_end_pass(t->admission));
+        wait_for_work(t, library_fd, kap_admission_end_pass(t->admission));
     }
     return NULL;
 }
@@ -148,7 +148,7 @@ enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http
     t->daemon = daemon;
     t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    const int error = t->wake < 0 ? errno : kap_thread_start(&t->thread, "http", serve, t);
+    const int error = t->wake < 0 ? errno : kap_thread_start(&t->thread, "http", run_event_loop, t);
     if (error != 0) {
         thread_free(t);
         return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP: %s", strerror(error));
@@ -159,8 +159,8 @@ enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http
 
 void kap_http_thread_stop(struct kap_http_thread *t)
 {
-    t->stopping = true;
-    wake(t);
+    t->is_stopping = true;
+    wake_thread(t);
     kap_thread_join(t->thread);
     thread_free(t);
 }
@@ -178,5 +178,5 @@ struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn)
 {
     MHD_resume_connection(conn);
-    wake(t);
+    wake_thread(t);
 }

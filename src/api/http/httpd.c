@@ -34,16 +34,16 @@
 #define IDLE_SECONDS 300
 
 #define MAX_URI_BYTES 16384
-static const char too_long_answer[] =
+static const char too_long_response[] =
     "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
     "{\n    \"error\": \"the path with its parameters is too long, the limit is 16384 bytes and 256 parameters\"\n}";
 
 /* The request line and the headers arrive at once, except from clients that are slow on purpose; a body may arrive
  * over a slow connection. */
-static const struct kap_connection_limits patience = {
+static const struct kap_connection_limits connection_limits = {
     .idle_ns = (IDLE_SECONDS + 15) * KAP_S, .head_ns = 20 * KAP_S, .silence_ns = 60 * KAP_S, .hung_up_ns = 2 * KAP_S
 };
-enum { THREADS_FOR_OTHERS = 64 };
+enum { WAITING_POOL_THREADS = 64 };
 enum { LISTEN_QUEUE = 65535 }; /* All hosts may connect at once. The kernel lowers it to net.core.somaxconn. */
 
 struct route_entry {
@@ -51,7 +51,7 @@ struct route_entry {
     void *ctx;
     char *pattern; /* whole */
     size_t n;
-    bool below; /* takes what is below it */
+    bool is_prefix; /* takes what is below it */
 };
 
 struct kap_httpd {
@@ -59,10 +59,10 @@ struct kap_httpd {
     char *address, *version, *certificate, *key, *tls_priorities;
     struct route_entry *routes;
     size_t nroutes, routes_cap;
-    kap_gate_fn gate;
-    void *gate_ctx;
-    kap_remark_fn remark;
-    void *remark_ctx;
+    kap_access_check_fn access_check;
+    void *access_check_ctx;
+    kap_warning_fn get_warning;
+    void *warning_ctx;
     void (*on_overload)(void *ctx, struct kap_str database);
     void *overload_ctx;
     struct kap_httpd_watcher watcher; /* before NULL: there is none */
@@ -75,21 +75,21 @@ struct kap_httpd {
     /* Calls that this server answers by itself, calls that wait for others (services, InfluxDB, members, UDFs), and the
      * probes of load balancers. Each kind has its own threads, so that none delays another. */
     struct kap_pool *own_calls, *waiting_calls, *probes;
-    struct kap_timer tidier;
-    struct kap_password_checks *guesses;
+    struct kap_timer tidy_timer;
+    struct kap_password_checks *password_checks;
     struct kap_bodies *bodies;
     kap_mutex lock; /* of the three below */
     pthread_cond_t idle;
     size_t nactive;
     struct kap_request *active; /* every request that is under way */
-    _Atomic bool stopping;
+    _Atomic bool is_stopping;
     _Atomic size_t nsuspended; /* by kap_request_suspend() */
 };
 
 /* --- set up --- */
 
 /* On two processors one thread receives while a worker has the other: with a second one each point costs half as much again. */
-static unsigned usual_threads(void)
+static unsigned get_default_threads(void)
 {
     return kap_count_processors() > 2 ? 2 : 1;
 }
@@ -103,7 +103,7 @@ struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)
     h->certificate = kap_strdup(options->certificate_file ? options->certificate_file : "");
     h->key = kap_strdup(options->private_key_file ? options->private_key_file : "");
     h->tls_priorities = kap_strdup(options->tls_priorities ? options->tls_priorities : "");
-    h->options.threads = options->threads ? options->threads : usual_threads();
+    h->options.threads = options->threads ? options->threads : get_default_threads();
     h->options.workers = options->workers ? options->workers : 4;
     h->options.max_connections = options->max_connections ? options->max_connections : 16384;
     h->options.max_body_bytes = options->max_body_bytes ? options->max_body_bytes : 25 << 20;
@@ -129,7 +129,7 @@ void kap_httpd_add(struct kap_httpd *h, const struct kap_route *routes, void *ct
         e->ctx = ctx;
         e->pattern = root ? kap_strdup(routes->pattern + 1) : kap_asprintf("%s%s", KAP_HTTP_BASE, routes->pattern);
         e->n = strlen(e->pattern);
-        e->below = e->n > 1 && e->pattern[e->n - 1] == '/';
+        e->is_prefix = e->n > 1 && e->pattern[e->n - 1] == '/';
     }
 }
 
@@ -140,16 +140,16 @@ void kap_httpd_each_route(const struct kap_httpd *h,
         fn(ctx, h->routes[i].route, h->routes[i].pattern);
 }
 
-void kap_httpd_guard(struct kap_httpd *h, kap_gate_fn fn, void *ctx)
+void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, void *ctx)
 {
-    h->gate = fn;
-    h->gate_ctx = ctx;
+    h->access_check = fn;
+    h->access_check_ctx = ctx;
 }
 
-void kap_httpd_remark(struct kap_httpd *h, kap_remark_fn fn, void *ctx)
+void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx)
 {
-    h->remark = fn;
-    h->remark_ctx = ctx;
+    h->get_warning = fn;
+    h->warning_ctx = ctx;
 }
 
 void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx)
@@ -158,7 +158,7 @@ void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap
     h->overload_ctx = ctx;
 }
 
-void kap_httpd_watch(struct kap_httpd *h, const struct kap_httpd_watcher *watcher)
+void kap_httpd_set_watcher(struct kap_httpd *h, const struct kap_httpd_watcher *watcher)
 {
     h->watcher = *watcher;
 }
@@ -185,7 +185,7 @@ struct kap_httpd_stats *kap_httpd_stats(struct kap_httpd *h)
 
 size_t kap_httpd_connections(const struct kap_httpd *h)
 {
-    return h->connections ? kap_connections_open(h->connections) : 0;
+    return h->connections ? kap_connections_count(h->connections) : 0;
 }
 
 /* --- routes --- */
@@ -198,7 +198,7 @@ static const struct route_entry *find_route(const struct kap_httpd *h, const cha
         const struct route_entry *e = &h->routes[i];
         if (strcmp(e->route->method, method) != 0)
             continue;
-        if (path.n < e->n || memcmp(path.p, e->pattern, e->n) != 0 || (!e->below && path.n != e->n))
+        if (path.n < e->n || memcmp(path.p, e->pattern, e->n) != 0 || (!e->is_prefix && path.n != e->n))
             continue;
         if (best == NULL || e->n > best->n)
             best = e;
@@ -207,7 +207,7 @@ static const struct route_entry *find_route(const struct kap_httpd *h, const cha
 }
 
 /* NULL: nobody asks for a page. */
-static const struct route_entry *find_no_page(const struct kap_httpd *h, const struct kap_request *rq)
+static const struct route_entry *find_fallback_route(const struct kap_httpd *h, const struct kap_request *rq)
 {
     const char *accept = kap_request_header(rq, "Accept");
     size_t i = 0;
@@ -220,7 +220,7 @@ static const struct route_entry *find_no_page(const struct kap_httpd *h, const s
 }
 
 /* Whatever the method. */
-const char *kap_httpd_secret_below(const struct kap_httpd *h, struct kap_str path)
+const char *kap_httpd_find_secret_prefix(const struct kap_httpd *h, struct kap_str path)
 {
     const char *found = NULL;
     for (size_t i = 0; i < h->nroutes && !found; i++)
@@ -229,12 +229,12 @@ const char *kap_httpd_secret_below(const struct kap_httpd *h, struct kap_str pat
     return found;
 }
 
-void kap_httpd_route(struct kap_request *rq)
+void kap_httpd_route_request(struct kap_request *rq)
 {
     const struct kap_httpd *h = rq->server;
     const struct route_entry *e = find_route(h, rq->method, rq->path);
     if (e == NULL)
-        e = find_no_page(h, rq);
+        e = find_fallback_route(h, rq);
     rq->max_body = h->options.max_body_bytes;
     if (e == NULL)
         return;
@@ -255,10 +255,10 @@ struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h)
     return h->bodies;
 }
 
-void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body)
+void kap_httpd_release_body(struct kap_httpd *h, struct kap_buf *body)
 {
-    if (kap_bodies_give(h->bodies, body))
-        kap_timer_within(&h->tidier, KAP_S);
+    if (kap_bodies_release_buffer(h->bodies, body))
+        kap_timer_within(&h->tidy_timer, KAP_S);
 }
 
 static int64_t tidy_bodies(void *bodies)
@@ -266,7 +266,7 @@ static int64_t tidy_bodies(void *bodies)
     return kap_bodies_tidy(bodies) ? KAP_S : KAP_TIMER_IDLE;
 }
 
-static struct timespec in_future(int64_t wait_ns)
+static struct timespec make_deadline(int64_t wait_ns)
 {
     struct timespec ts;
     clock_gettime(CLOCK_MONOTONIC, &ts);
@@ -283,10 +283,10 @@ static struct timespec in_future(int64_t wait_ns)
 
 static void run_call(void *arg);
 
-static void enqueue(struct kap_request *rq)
+static void pass_to_pool(struct kap_request *rq)
 {
     const struct kap_httpd *h = rq->server;
-    const unsigned flags = rq->later || !rq->route ? 0 : rq->route->flags;
+    const unsigned flags = rq->pool_fn || !rq->route ? 0 : rq->route->flags;
     kap_pool_run(flags & KAP_ROUTE_WAITS   ? h->waiting_calls
                  : flags & KAP_ROUTE_PROBE ? h->probes
                                            : h->own_calls,
@@ -311,37 +311,37 @@ static void reply_not_ready(struct kap_request *rq, const char *hanging)
     kap_reply_body(rq, 503, NULL);
 }
 
-static void add_remark(const struct kap_httpd *h, struct kap_request *rq)
+static void add_warning(const struct kap_httpd *h, struct kap_request *rq)
 {
     char text[512];
     const bool changes = strcmp(rq->method, "GET") != 0 && strcmp(rq->method, "HEAD") != 0;
-    if (changes && h->remark && h->remark(h->remark_ctx, text, sizeof text))
-        rq->remark = kap_arena_strdup(kap_request_arena(rq), text);
+    if (changes && h->get_warning && h->get_warning(h->warning_ctx, text, sizeof text))
+        rq->warning = kap_arena_strdup(kap_request_arena(rq), text);
 }
 
 static void run_call(void *arg)
 {
     struct kap_request *rq = arg;
     const struct kap_httpd_watcher w = rq->server->watcher;
-    const bool later = rq->later;
+    const bool later = rq->pool_fn;
     if (w.before)
         w.before(w.ctx, rq);
     if (later)
-        rq->later(rq->route_ctx, rq); /* the request may be gone afterwards */
+        rq->pool_fn(rq->route_ctx, rq); /* the request may be gone afterwards */
     else
         run_route(rq);
     if (w.before)
         w.after(w.ctx, later ? NULL : rq);
     if (later)
         return;
-    add_remark(rq->server, rq);
+    add_warning(rq->server, rq);
     kap_request_resume(rq);
 }
 
-void kap_request_later(struct kap_request *rq, kap_route_fn fn)
+void kap_request_run_in_pool(struct kap_request *rq, kap_route_fn fn)
 {
-    rq->later = fn;
-    enqueue(rq);
+    rq->pool_fn = fn;
+    pass_to_pool(rq);
 }
 
 void kap_request_suspend(struct kap_request *rq)
@@ -360,8 +360,8 @@ void kap_request_resume(struct kap_request *rq)
 
 /* --- libmicrohttpd's callbacks --- */
 
-static void connection_changes(void *ctx, struct MHD_Connection *conn, void **socket_ctx,
-                               enum MHD_ConnectionNotificationCode what)
+static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **socket_ctx,
+                                 enum MHD_ConnectionNotificationCode what)
 {
     struct kap_httpd *h = ctx;
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
@@ -385,7 +385,7 @@ static bool is_too_long(const char *uri)
     return parameters > KAP_QUERY_MAX || strlen(uri) > MAX_URI_BYTES;
 }
 
-static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *conn)
+static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection *conn)
 {
     struct kap_httpd *h = ctx;
     struct kap_request *rq = kap_request_new(h, conn, uri);
@@ -393,9 +393,9 @@ static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *c
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     rq->connection = info ? info->socket_context : NULL;
     kap_http_thread_note_client(rq->connection ? kap_connection_get_stage_age(rq->connection) : 0);
-    kap_connection_is(rq->connection, KAP_CONNECTION_HEAD, rq);
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_HEAD, rq);
     if (rq->connection && is_too_long(uri))
-        kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_answer);
+        kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_response);
     kap_lock(&h->lock);
     h->nactive++;
     rq->next_active = h->active;
@@ -422,14 +422,14 @@ static bool is_accepted_write(const struct kap_request *rq)
 void kap_request_report_overload(const struct kap_request *rq)
 {
     const struct kap_httpd *h = rq->server;
-    if (!h->on_overload || h->stopping || !is_write(rq) || rq->judged != ADMITTED)
+    if (!h->on_overload || h->is_stopping || !is_write(rq) || rq->access != ACCESS_GRANTED)
         return;
     const struct kap_str database = kap_request_find_database(rq);
     if (database.n && kap_request_may_write(rq, database))
         h->on_overload(h->overload_ctx, database);
 }
 
-static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
+static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
 {
     struct kap_httpd *h = ctx;
     struct kap_request *rq = *con_cls;
@@ -437,7 +437,7 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
         return;
     *con_cls = NULL;
     kap_admission_end_request(rq);
-    kap_connection_is(rq->connection, KAP_CONNECTION_IDLE, NULL);
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_IDLE, NULL);
     if (h->options.log_requests && rq->status != 0 && !(h->options.omits_accepted_writes && is_accepted_write(rq)))
         kap_request_log(rq);
     kap_lock(&h->lock);
@@ -453,69 +453,71 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
     kap_request_free(rq);
 }
 
-static enum MHD_Result answer(struct kap_request *rq)
+static enum MHD_Result send_response(struct kap_request *rq)
 {
     struct kap_httpd_stats *st = &rq->server->stats;
     if (rq->status >= 500)
         st->server_errors++;
     else if (rq->status >= 400)
         st->client_errors++;
-    return kap_request_answer(rq);
+    return kap_request_send_response(rq);
 }
 
 /* --- the gate --- */
 
 /* Returns whether it is decided. */
-static bool judge(struct kap_request *rq, bool may_wait)
+static bool run_access_check(struct kap_request *rq, bool may_wait)
 {
     struct kap_httpd *h = rq->server;
-    enum kap_gate gate = KAP_GATE_OPEN;
-    if (h->gate == NULL)
+    enum kap_access access = KAP_ACCESS_GRANTED;
+    if (h->access_check == NULL)
         rq->admin = true;
     else if (strcmp(rq->method, "OPTIONS") != 0)
-        gate = h->gate(h->gate_ctx, rq, may_wait);
-    if (gate != KAP_GATE_LATER)
-        rq->judged = gate == KAP_GATE_OPEN ? ADMITTED : REFUSED;
-    return gate != KAP_GATE_LATER;
+        access = h->access_check(h->access_check_ctx, rq, may_wait);
+    if (access != KAP_ACCESS_DEFERRED)
+        rq->access = access == KAP_ACCESS_GRANTED ? ACCESS_GRANTED : ACCESS_REFUSED;
+    return access != KAP_ACCESS_DEFERRED;
 }
 
 /* --- passwords --- */
 
-static struct kap_request *request_of(struct kap_password_check *g)
+static struct kap_request *get_request_of_check(struct kap_password_check *g)
 {
-    return (struct kap_request *)(void *)((char *)g - offsetof(struct kap_request, guess));
+    return (struct kap_request *)(void *)((char *)g - offsetof(struct kap_request, password_check));
 }
 
-static void guessed(struct kap_password_check *g, enum kap_password_check_result result)
+static void on_password_checked(struct kap_password_check *g, enum kap_password_check_result result)
 {
-    struct kap_request *rq = request_of(g);
+    struct kap_request *rq = get_request_of_check(g);
     if (result == KAP_PASSWORD_CHECK_REFUSED) {
-        const bool ends = rq->server->stopping;
+        const bool is_stopping = rq->server->is_stopping;
         kap_reply_header(rq, "Retry-After", "5");
         /* Telegraf's output for InfluxDB 1 drops its batch at every 4xx. */
         const bool writes = rq->route && rq->route->flags & KAP_FOR_WRITERS;
-        kap_reply_error(rq, ends || writes ? 503 : 429,
-                        ends ? "the server is stopping" : "too many wrong passwords: try again");
-        rq->judged = REFUSED;
+        kap_reply_error(rq, is_stopping || writes ? 503 : 429,
+                        is_stopping ? "the server is stopping" : "too many wrong passwords: try again");
+        rq->access = ACCESS_REFUSED;
     }
     kap_request_resume(rq);
 }
 
 /* Checks are counted by address and name: guesses from another address delay no one else. */
-static void guess(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_password_check *g))
+static void queue_password_check(struct kap_request *rq, struct kap_str name,
+                                 bool (*check)(struct kap_password_check *g))
 {
     char address[INET6_ADDRSTRLEN];
     const char *from = kap_request_peer(rq, address);
-    rq->guess = (struct kap_password_check){ .who = kap_arena_printf(rq->arena, "%s %.*s", from, KAP_STR_ARG(name)),
-                                             .check = check,
-                                             .done = guessed };
+    rq->password_check = (struct kap_password_check){ .client_key = kap_arena_printf(rq->arena, "%s %.*s", from,
+                                                                                     KAP_STR_ARG(name)),
+                                                      .check = check,
+                                                      .done = on_password_checked };
     kap_request_suspend(rq);
-    kap_password_checks_add(rq->server->guesses, &rq->guess);
+    kap_password_checks_add(rq->server->password_checks, &rq->password_check);
 }
 
-static bool check_by_route(struct kap_password_check *g)
+static bool run_route_password_check(struct kap_password_check *g)
 {
-    struct kap_request *rq = request_of(g);
+    struct kap_request *rq = get_request_of_check(g);
     const bool right = rq->check_password(rq);
     if (!right)
         kap_request_drop_body(rq);
@@ -525,26 +527,26 @@ static bool check_by_route(struct kap_password_check *g)
 void kap_request_check_password(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_request *rq))
 {
     rq->check_password = check;
-    guess(rq, name, check_by_route);
+    queue_password_check(rq, name, run_route_password_check);
 }
 
-static bool check_by_gate(struct kap_password_check *g)
+static bool run_deferred_access_check(struct kap_password_check *g)
 {
-    struct kap_request *rq = request_of(g);
-    (void)judge(rq, true);
-    if (rq->judged == REFUSED)
+    struct kap_request *rq = get_request_of_check(g);
+    (void)run_access_check(rq, true);
+    if (rq->access == ACCESS_REFUSED)
         kap_request_drop_body(rq);
     return !rq->wrong_password;
 }
 
-static void suspend_to_judge(struct kap_request *rq)
+static void defer_access_check(struct kap_request *rq)
 {
-    rq->judging = true;
-    guess(rq, rq->tried_name, check_by_gate);
+    rq->is_checking_access = true;
+    queue_password_check(rq, rq->tried_name, run_deferred_access_check);
 }
 
 /* Before authentication: another site's page must not use the rights of the user who has it open. */
-static bool admit_page(struct kap_request *rq)
+static bool check_origin(struct kap_request *rq)
 {
     const struct kap_origins *origins = rq->server->options.origins;
     KAP_AUTO_BUF struct kap_buf why = { 0 };
@@ -559,25 +561,26 @@ static bool admit_page(struct kap_request *rq)
                                            .content_type = kap_request_header(rq, "Content-Type"),
                                            .for_proxied_pages = kap_request_flags(rq) & KAP_FOR_PROXIED_PAGES,
                                            .for_links = kap_request_flags(rq) & KAP_FOR_LINKS,
-                                           .asks_for = kap_request_header(rq, "Access-Control-Request-Method") };
+                                           .preflight_method = kap_request_header(rq,
+                                                                                  "Access-Control-Request-Method") };
     if (!origins || kap_origins_admit(origins, &call, &why))
         return true;
     kap_reply_error(rq, 403, "%s", why.p);
-    rq->judged = REFUSED;
+    rq->access = ACCESS_REFUSED;
     return false;
 }
 
 /* Headers are there, the body is not. Answering now closes the connection. */
-static enum MHD_Result headers_complete(struct kap_request *rq, const char *url, const char *method,
-                                        const char *protocol)
+static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *url, const char *method,
+                                           const char *protocol)
 {
     rq->seen_headers = true;
     rq->server->stats.requests++;
-    kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
     kap_request_parse(rq, url, method, protocol);
-    kap_httpd_route(rq);
-    if (admit_page(rq))
-        (void)judge(rq, false);
+    kap_httpd_route_request(rq);
+    if (check_origin(rq))
+        (void)run_access_check(rq, false);
     const char *length = kap_request_header(rq, "Content-Length");
     int64_t n;
     if (rq->route == NULL || length == NULL || !kap_str_to_i64(kap_str(length), &n))
@@ -585,74 +588,74 @@ static enum MHD_Result headers_complete(struct kap_request *rq, const char *url,
     rq->too_large = (uint64_t)n > rq->max_body;
     if ((uint64_t)n > kap_request_drain_limit(rq)) {
         kap_reply_error(rq, 413, "request body is too large, the limit is %zu bytes", rq->max_body);
-        return answer(rq);
+        return send_response(rq);
     }
     return MHD_YES;
 }
 
-static enum MHD_Result body_complete(struct kap_request *rq)
+static enum MHD_Result on_body_complete(struct kap_request *rq)
 {
     int status;
     kap_admission_end_body(rq);
-    kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
-    const char *wrong = kap_request_body_error(rq, &status), *hanging = kap_hanging_thread();
-    if (rq->judged == NOT_JUDGED && rq->server->stopping)
+    kap_connection_set_stage(rq->connection, KAP_CONNECTION_BUSY, rq);
+    const char *body_error = kap_request_body_error(rq, &status), *hanging = kap_hanging_thread();
+    if (rq->access == ACCESS_UNDECIDED && rq->server->is_stopping)
         kap_reply_error(rq, 503, "the server is stopping");
-    else if (rq->judged == NOT_JUDGED)
-        suspend_to_judge(rq);
-    else if (rq->judged == REFUSED)
-        return answer(rq);
+    else if (rq->access == ACCESS_UNDECIDED)
+        defer_access_check(rq);
+    else if (rq->access == ACCESS_REFUSED)
+        return send_response(rq);
     else if (strcmp(rq->method, "OPTIONS") == 0)
         kap_reply(rq, 200);
     else if (rq->route == NULL)
         kap_reply_error(rq, 404, "Not Found");
-    else if (rq->server->stopping)
+    else if (rq->server->is_stopping)
         kap_reply_error(rq, 503, "the server is stopping");
-    else if (wrong && rq->route->flags & KAP_ROUTE_TEXT_ERRORS)
-        kap_reply_text(rq, status, "%s", wrong);
-    else if (wrong)
-        kap_reply_error(rq, status, "%s", wrong);
+    else if (body_error && rq->route->flags & KAP_ROUTE_TEXT_ERRORS)
+        kap_reply_text(rq, status, "%s", body_error);
+    else if (body_error)
+        kap_reply_error(rq, status, "%s", body_error);
     else if (rq->route->flags & KAP_ROUTE_PROBE && hanging) /* The thread of probes may wait for the one that hangs. */
         reply_not_ready(rq, hanging);
     else if (rq->route->flags & KAP_ROUTE_INLINE)
         run_route(rq);
     else {
         kap_request_suspend(rq);
-        enqueue(rq);
+        pass_to_pool(rq);
     }
     /* a suspended request is another thread's now */
-    return rq->suspended ? MHD_YES : answer(rq);
+    return rq->suspended ? MHD_YES : send_response(rq);
 }
 
-static enum MHD_Result handle(void *ctx, struct MHD_Connection *conn, const char *url, const char *method,
-                              const char *protocol, const char *data, size_t *n, void **con_cls)
+static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, const char *url, const char *method,
+                                      const char *protocol, const char *data, size_t *n, void **con_cls)
 {
     struct kap_request *rq = *con_cls;
     if (rq == NULL)
         return MHD_NO;
     if (!rq->seen_headers)
-        return headers_complete(rq, url, method, protocol);
+        return on_headers_complete(rq, url, method, protocol);
     if (*n > 0) {
-        if (rq->judged == ADMITTED && is_write(rq) && !kap_admission_admit_piece(rq))
+        if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
-        kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
-        if (rq->received > CONNECTION_MEMORY_BYTES)
+        kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
+        if (rq->received_bytes > CONNECTION_MEMORY_BYTES)
             kap_http_thread_note_client(0);
-        const bool go_on = kap_request_take(rq, data, *n);
+        const bool go_on = kap_request_add_body_piece(rq, data, *n);
         *n = 0;
         return go_on ? MHD_YES : MHD_NO;
     }
-    if (rq->suspended && !rq->judging)
-        return answer(rq);
-    if (rq->judging) {
-        rq->judging = rq->suspended = false;
-        rq->later = NULL;
+    if (rq->suspended && !rq->is_checking_access)
+        return send_response(rq);
+    if (rq->is_checking_access) {
+        rq->is_checking_access = rq->suspended = false;
+        rq->pool_fn = NULL;
     }
-    return body_complete(rq);
+    return on_body_complete(rq);
 }
 
-static void library_says(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
-static void library_says(void *ctx, const char *fmt, va_list ap)
+static void log_library_message(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
+static void log_library_message(void *ctx, const char *fmt, va_list ap)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_vaddf(&b, fmt, ap);
@@ -678,7 +681,7 @@ static int listen_at(const struct addrinfo *ai)
     return -1;
 }
 
-static uint16_t port_of(int fd)
+static uint16_t get_bound_port(int fd)
 {
     struct sockaddr_in6 sa = { 0 }; /* the port stands in the same place in an IPv4 address */
     socklen_t n = sizeof sa;
@@ -691,13 +694,13 @@ static bool is_on_loopback(int fd)
     socklen_t n = sizeof sa;
     if (getsockname(fd, (struct sockaddr *)&sa, &n) != 0)
         return false;
-    const struct kap_swim_addr address = kap_gossip_addr_of((struct sockaddr *)&sa);
+    const struct kap_swim_addr address = kap_gossip_addr_from_sockaddr((struct sockaddr *)&sa);
     return kap_gossip_addr_is_loopback(&address);
 }
 
 static void warn_of_open_access(const struct kap_httpd *h)
 {
-    if (h->gate || is_on_loopback(h->listener))
+    if (h->access_check || is_on_loopback(h->listener))
         return;
     static const char text[] = "the API is open to other machines without a password, so they can change all tasks "
                                "and handlers: set [http] auth-enabled, or a bind-address on 127.0.0.1";
@@ -732,19 +735,19 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
     }
     if (h->listener < 0)
         return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, strerror(error));
-    h->port = port_of(h->listener);
+    h->port = get_bound_port(h->listener);
     warn_of_open_access(h);
     return KAP_OK;
 }
 
 /* No new connections once it stops. */
-static enum MHD_Result accepts(void *ctx, const struct sockaddr *address, socklen_t n)
+static enum MHD_Result should_accept(void *ctx, const struct sockaddr *address, socklen_t n)
 {
     const struct kap_httpd *h = ctx;
-    return h->stopping ? MHD_NO : MHD_YES;
+    return h->is_stopping ? MHD_NO : MHD_YES;
 }
 
-enum kap_status kap_httpd_renew(struct kap_httpd *h, struct kap_error *err)
+enum kap_status kap_httpd_reload_certificate(struct kap_httpd *h, struct kap_error *err)
 {
     struct kap_certificate *c;
     if (!h->options.https)
@@ -769,13 +772,13 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
         tls[2] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
     }
     const unsigned share = (h->options.max_connections + h->options.threads - 1) / h->options.threads;
-    return MHD_start_daemon(flags, 0, accepts, h, handle, h, MHD_OPTION_EXTERNAL_LOGGER, library_says, h,
-                            MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT, share,
-                            MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES,
-                            MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
-                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK,
-                            request_begins, h, MHD_OPTION_NOTIFY_COMPLETED, request_ends, h,
-                            MHD_OPTION_NOTIFY_CONNECTION, connection_changes, h, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    return MHD_start_daemon(
+        flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER, log_library_message, h,
+        MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT, share, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)CONNECTION_MEMORY_BYTES, MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h,
+        MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection_change, h,
+        MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
 /* All accept from one socket, each by a descriptor of its own, which the library closes (in most cases where it fails,
@@ -794,22 +797,22 @@ static enum kap_status start_thread(struct kap_httpd *h, struct kap_error *err)
 enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
 {
     KAP_TRY(bind_address(h, err));
-    KAP_TRY(kap_connections_new(&patience, &h->connections, err));
+    KAP_TRY(kap_connections_new(&connection_limits, &h->connections, err));
     h->own_calls = kap_pool_new("http call", h->options.workers);
-    h->waiting_calls = kap_pool_new("http call", THREADS_FOR_OTHERS);
+    h->waiting_calls = kap_pool_new("http call", WAITING_POOL_THREADS);
     h->probes = kap_pool_new("http call", 1);
     if (!h->own_calls || !h->waiting_calls || !h->probes)
         return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP");
-    kap_timer_start(&h->tidier, "http bodies", tidy_bodies, h->bodies, KAP_TIMER_IDLE);
-    KAP_TRY(kap_password_checks_new(usual_threads(), &h->guesses, err));
-    KAP_TRY(kap_httpd_renew(h, err));
+    kap_timer_start(&h->tidy_timer, "http bodies", tidy_bodies, h->bodies, KAP_TIMER_IDLE);
+    KAP_TRY(kap_password_checks_new(get_default_threads(), &h->password_checks, err));
+    KAP_TRY(kap_httpd_reload_certificate(h, err));
     h->threads = KAP_ARRAY(struct kap_http_thread *, h->options.threads);
     while (h->nthreads < h->options.threads)
         KAP_TRY(start_thread(h, err));
     return KAP_OK;
 }
 
-/* Streams end when they are asked for more after `stopping`. */
+/* Streams end when they are asked for more after `is_stopping`. */
 static void wake_streams(struct kap_httpd *h)
 {
     for (struct kap_request *rq = h->active; rq; rq = rq->next_active) {
@@ -818,14 +821,14 @@ static void wake_streams(struct kap_httpd *h)
     }
 }
 
-bool kap_request_stopping(const struct kap_request *rq)
+bool kap_request_is_stopping(const struct kap_request *rq)
 {
-    return rq->server->stopping;
+    return rq->server->is_stopping;
 }
 
 static void wait_idle(struct kap_httpd *h, int64_t timeout_ns)
 {
-    const struct timespec until = in_future(timeout_ns);
+    const struct timespec until = make_deadline(timeout_ns);
     while (h->nactive > 0) {
         if (kap_cond_wait_until(&h->idle, &h->lock, &until) == ETIMEDOUT)
             break;
@@ -835,9 +838,9 @@ static void wait_idle(struct kap_httpd *h, int64_t timeout_ns)
 void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
 {
     kap_lock(&h->lock);
-    h->stopping = true;
-    if (h->guesses)
-        kap_password_checks_end(h->guesses);
+    h->is_stopping = true;
+    if (h->password_checks)
+        kap_password_checks_end(h->password_checks);
     wake_streams(h);
     wait_idle(h, timeout_ns);
     kap_unlock(&h->lock);
@@ -847,11 +850,11 @@ void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
         kap_sleep(1000000);
     while (h->nthreads > 0)
         kap_http_thread_stop(h->threads[--h->nthreads]);
-    kap_password_checks_free(KAP_STEAL(h->guesses));
+    kap_password_checks_free(KAP_STEAL(h->password_checks));
     kap_pool_free(KAP_STEAL(h->own_calls));
     kap_pool_free(KAP_STEAL(h->waiting_calls));
     kap_pool_free(KAP_STEAL(h->probes));
-    kap_timer_stop(&h->tidier);
+    kap_timer_stop(&h->tidy_timer);
     kap_connections_free(h->connections);
     h->connections = NULL;
     if (h->listener >= 0)

@@ -77,14 +77,14 @@ enum kap_route_flags {
 };
 
 /* What the answer to a request that may change something says beside it, as X-Kapacitor-Warning. False: nothing. */
-typedef bool (*kap_remark_fn)(void *ctx, char *ret, size_t size);
+typedef bool (*kap_warning_fn)(void *ctx, char *ret, size_t size);
 
 /* Takes a body while it is being received, in place of kap_request_body(); unpacked. All on the connection's thread. */
 struct kap_intake {
     void *(*begin)(void *ctx, struct kap_request *rq); /* with the first piece; NULL: the body is kept after all */
     void (*piece)(void *intake, struct kap_str text);
-    void (*done)(void *intake);   /* with the end of the request, or earlier: it is given up */
-    size_t (*held)(void *intake); /* bytes of memory that it has now; NULL: few */
+    void (*done)(void *intake);               /* with the end of the request, or earlier: it is given up */
+    size_t (*get_memory_bytes)(void *intake); /* bytes of memory that it has now; NULL: few */
 };
 
 struct kap_route {
@@ -109,11 +109,11 @@ void kap_httpd_add(struct kap_httpd *h, const struct kap_route *routes, void *ct
 /* Called before all routes. REFUSED: it has answered. LATER: a password must be checked
  * (kap_request_try_password()), and it is called again on a thread where it may wait. Not called for OPTIONS
  * requests. */
-enum kap_gate { KAP_GATE_OPEN, KAP_GATE_REFUSED, KAP_GATE_LATER };
-typedef enum kap_gate (*kap_gate_fn)(void *ctx, struct kap_request *rq, bool may_wait);
+enum kap_access { KAP_ACCESS_GRANTED, KAP_ACCESS_REFUSED, KAP_ACCESS_DEFERRED };
+typedef enum kap_access (*kap_access_check_fn)(void *ctx, struct kap_request *rq, bool may_wait);
 /* At most one; before kap_httpd_start(). */
-void kap_httpd_guard(struct kap_httpd *h, kap_gate_fn fn, void *ctx);
-void kap_httpd_remark(struct kap_httpd *h, kap_remark_fn fn, void *ctx); /* likewise */
+void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, void *ctx);
+void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx); /* likewise */
 /* Called on any thread for each write that is refused because the server is overloaded. At most one; before kap_httpd_start(). */
 void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx);
 /* Called around each call that is not answered on the connection's thread, on the thread that runs it. `rq` of after() is NULL if
@@ -123,14 +123,14 @@ struct kap_httpd_watcher {
     void (*before)(void *ctx, const struct kap_request *rq);
     void (*after)(void *ctx, const struct kap_request *rq);
 };
-void kap_httpd_watch(struct kap_httpd *h, const struct kap_httpd_watcher *watcher);
+void kap_httpd_set_watcher(struct kap_httpd *h, const struct kap_httpd_watcher *watcher);
 /* Every route, in no order, with its whole pattern. */
 void kap_httpd_each_route(const struct kap_httpd *h,
                           void (*fn)(void *ctx, const struct kap_route *route, const char *pattern), void *ctx);
 /* Binds and serves. The error names the address and port. */
 enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err);
 /* Reads certificate and key anew: connections from now on get them. What is there stays when they cannot be used. */
-enum kap_status kap_httpd_renew(struct kap_httpd *h, struct kap_error *err);
+enum kap_status kap_httpd_reload_certificate(struct kap_httpd *h, struct kap_error *err);
 /* No new connections; what runs is finished, up to `timeout_ns`; suspended requests are answered with 503. */
 void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns);
 void kap_httpd_free(struct kap_httpd *h);           /* NULL is fine; stops first */
@@ -146,15 +146,15 @@ size_t kap_httpd_connections(const struct kap_httpd *h); /* open now */
 /* --- the request --- */
 const char *kap_request_method(const struct kap_request *rq);
 const char *kap_request_target(const struct kap_request *rq);  /* path and query as they were sent */
-bool kap_request_is_inner(const struct kap_request *rq);       /* of another member: must not be passed on */
+bool kap_request_is_from_member(const struct kap_request *rq); /* of another member: must not be passed on */
 unsigned kap_request_flags(const struct kap_request *rq);      /* of its route; where there is none, KAP_FOR_API */
 struct kap_str kap_request_path(const struct kap_request *rq); /* decoded, with KAP_HTTP_BASE */
 struct kap_str kap_request_tail(const struct kap_request *rq); /* below the route's pattern */
 struct kap_str kap_request_body(const struct kap_request *rq); /* unpacked */
 /* What was made of the body takes so many bytes. False: there is no room for them, answer 503. */
-bool kap_request_hold(struct kap_request *rq, size_t bytes);
-#define KAP_HTTP_NO_ROOM "too many large requests are under way: try again"
-#define KAP_HTTP_BEHIND "the tasks are behind, and no point of this write was taken: try again"
+bool kap_request_charge_memory(struct kap_request *rq, size_t bytes);
+#define KAP_HTTP_NO_MEMORY "too many large requests are under way: try again"
+#define KAP_HTTP_TASKS_LAGGING "the tasks are behind, and no point of this write was taken: try again"
 void kap_request_report_overload(const struct kap_request *rq); /* see kap_httpd_on_overload() */
 /* A subscription of InfluxDB 1 never repeats a write. */
 bool kap_request_is_subscription(const struct kap_request *rq);
@@ -231,8 +231,8 @@ struct kap_stream {
     void (*done)(void *ctx);
 };
 void kap_reply_stream(struct kap_request *rq, int status, const struct kap_stream *stream);
-bool kap_request_stopping(const struct kap_request *rq); /* a stream should come to its end */
-void kap_stream_wake(struct kap_request *rq);            /* any thread, between kap_reply_stream() and done() */
+bool kap_request_is_stopping(const struct kap_request *rq); /* a stream should come to its end */
+void kap_stream_wake(struct kap_request *rq);               /* any thread, between kap_reply_stream() and done() */
 
 /* Inline routes: the handler returns without an answer; another thread answers, then resumes. */
 void kap_request_suspend(struct kap_request *rq);
@@ -249,6 +249,6 @@ bool kap_request_client_left(const struct kap_request *rq);
 void kap_request_check_password(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_request *rq));
 /* Any thread: runs fn on a worker thread for a suspended request; fn answers and resumes it, or leaves it
  * suspended. */
-void kap_request_later(struct kap_request *rq, kap_route_fn fn);
+void kap_request_run_in_pool(struct kap_request *rq, kap_route_fn fn);
 
 #endif

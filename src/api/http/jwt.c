@@ -28,7 +28,7 @@ struct token {
     json_t *header, *claims;
 };
 
-static enum kap_status split(struct kap_str text, struct token *t, struct kap_error *err)
+static enum kap_status split_token(struct kap_str text, struct token *t, struct kap_error *err)
 {
     const char *dot = memchr(text.p, '.', text.n);
     const size_t rest = dot ? text.n - (size_t)(dot + 1 - text.p) : 0;
@@ -69,7 +69,7 @@ static enum kap_status check_signature(const struct token *t, struct kap_str sec
 }
 
 /* Seconds since the epoch; 0: not there, or no number. */
-static double seconds(const json_t *claims, const char *name)
+static double get_time_claim(const json_t *claims, const char *name)
 {
     const json_t *v = json_object_get(claims, name);
     return json_is_number(v) ? json_number_value(v) : 0;
@@ -78,7 +78,8 @@ static double seconds(const json_t *claims, const char *name)
 static enum kap_status check_times(const json_t *claims, int64_t now_ns, struct kap_error *err)
 {
     const double now = (double)now_ns / 1e9;
-    const double exp = seconds(claims, "exp"), nbf = seconds(claims, "nbf"), iat = seconds(claims, "iat");
+    const double exp = get_time_claim(claims, "exp"), nbf = get_time_claim(claims, "nbf"),
+                 iat = get_time_claim(claims, "iat");
     if (exp > 0 && now > exp)
         return kap_fail(err, KAP_EINVAL, "invalid token: Token is expired");
     if (iat > 0 && now < iat)
@@ -100,11 +101,11 @@ static enum kap_status read_username(const json_t *claims, struct kap_arena *are
     return KAP_OK;
 }
 
-enum kap_status kap_jwt_username(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
-                                 struct kap_str *ret, struct kap_error *err)
+enum kap_status kap_jwt_verify(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
+                               struct kap_str *ret, struct kap_error *err)
 {
     struct token t = { 0 };
-    enum kap_status st = split(token, &t, err);
+    enum kap_status st = split_token(token, &t, err);
     if (st == KAP_OK)
         st = check_signature(&t, secret, err);
     if (st == KAP_OK)

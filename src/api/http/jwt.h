@@ -10,7 +10,7 @@
 
 /* The `username` of a token whose signature is good and which has not expired; copied into the arena. A token
  * without an end ("exp") is refused, and any is when the secret is empty. The messages are the reference's. */
-enum kap_status kap_jwt_username(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
-                                 struct kap_str *ret, struct kap_error *err);
+enum kap_status kap_jwt_verify(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
+                               struct kap_str *ret, struct kap_error *err);
 
 #endif

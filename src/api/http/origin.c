@@ -21,22 +21,22 @@ struct origin {
 struct kap_origins {
     struct origin *known; /* allowed ones and that of console-url */
     size_t nknown, known_cap;
-    bool any; /* page */
+    bool allows_any_page; /* page */
     char *hostname;
-    char machine[NAME_BYTES];    /* its name */
-    struct __res_state resolver; /* for its search domains */
+    char machine_name[NAME_BYTES]; /* its name */
+    struct __res_state resolver;   /* for its search domains */
     bool (*is_member)(void *ctx, struct kap_str address);
     void *ctx;
 };
 
 /* --- names --- */
 
-static bool same(struct kap_str a, struct kap_str b)
+static bool equal_nocase(struct kap_str a, struct kap_str b)
 {
     return a.n == b.n && (a.n == 0 || strncasecmp(a.p, b.p, a.n) == 0);
 }
 
-static bool is_usual_port(struct kap_str scheme, struct kap_str port)
+static bool is_default_port(struct kap_str scheme, struct kap_str port)
 {
     return (kap_str_is_nocase(scheme, "http") && kap_str_is(port, "80")) ||
            (kap_str_is_nocase(scheme, "https") && kap_str_is(port, "443"));
@@ -57,16 +57,16 @@ static struct origin read_origin(struct kap_str url)
     const struct kap_url parts = kap_url_split_at_slash(url);
     struct origin o = { .scheme = parts.scheme };
     split_port(parts.address, &o.host, &o.port);
-    if (is_usual_port(o.scheme, o.port))
+    if (is_default_port(o.scheme, o.port))
         o.port = KAP_STR("");
     return o;
 }
 
-static bool fits(const struct origin *known, const struct origin *o)
+static bool matches_origin(const struct origin *known, const struct origin *o)
 {
-    return same(known->host, o->host) &&
+    return equal_nocase(known->host, o->host) &&
            (known->scheme.n == 0 ? known->port.n == 0 || kap_str_eq(known->port, o->port)
-                                 : same(known->scheme, o->scheme) && kap_str_eq(known->port, o->port));
+                                 : equal_nocase(known->scheme, o->scheme) && kap_str_eq(known->port, o->port));
 }
 
 /* --- life --- */
@@ -75,7 +75,7 @@ static void add_known(struct kap_origins *o, struct kap_str url)
 {
     url = kap_str_trim(url);
     if (kap_str_is(url, "*")) {
-        o->any = true;
+        o->allows_any_page = true;
     } else if (url.n) {
         KAP_GROW(o->known, o->known_cap, o->nknown + 1);
         o->known[o->nknown++] = read_origin(url);
@@ -91,8 +91,8 @@ struct kap_origins *kap_origins_new(const struct kap_origins_options *options)
     while (consoles.n)
         add_known(o, kap_str_item(&consoles));
     o->hostname = kap_strndup(options->hostname.p, options->hostname.n);
-    if (gethostname(o->machine, sizeof o->machine - 1) != 0)
-        o->machine[0] = '\0';
+    if (gethostname(o->machine_name, sizeof o->machine_name - 1) != 0)
+        o->machine_name[0] = '\0';
     (void)res_ninit(&o->resolver); /* reads resolv.conf; without one there are no domains */
     o->is_member = options->is_member;
     o->ctx = options->ctx;
@@ -114,19 +114,19 @@ void kap_origins_free(struct kap_origins *o)
 static bool is_known(const struct kap_origins *o, const char *origin)
 {
     const struct origin from = read_origin(kap_str(origin));
-    bool found = o->any;
+    bool found = o->allows_any_page;
     for (size_t i = 0; i < o->nknown && !found; i++)
-        found = fits(&o->known[i], &from);
+        found = matches_origin(&o->known[i], &from);
     return found && from.host.n > 0;
 }
 
-static bool is_members(const struct kap_origins *o, struct kap_str address)
+static bool is_member_address(const struct kap_origins *o, struct kap_str address)
 {
     return o->is_member && address.n > 0 && o->is_member(o->ctx, address);
 }
 
 /* "http://host:9092" -> "host:9092" */
-static struct kap_str authority(const char *origin)
+static struct kap_str get_authority(const char *origin)
 {
     const struct kap_url url = kap_url_split(kap_str(origin));
     return url.has_scheme && !url.login.n && !url.rest.n ? url.address : KAP_STR("");
@@ -134,7 +134,7 @@ static struct kap_str authority(const char *origin)
 
 bool kap_origins_may_read(const struct kap_origins *o, const char *origin)
 {
-    return is_known(o, origin) || is_members(o, authority(origin));
+    return is_known(o, origin) || is_member_address(o, get_authority(origin));
 }
 
 /* The page was read from where the request goes, by the same name or by that of this server. */
@@ -143,9 +143,9 @@ static bool is_of_this_server(const struct kap_origins *o, const struct kap_brow
     const struct origin from = read_origin(kap_str(c->origin));
     struct kap_str host, port;
     split_port(kap_str(c->host ? c->host : ""), &host, &port);
-    const bool same_port = kap_str_eq(from.port, is_usual_port(from.scheme, port) ? KAP_STR("") : port);
+    const bool same_port = kap_str_eq(from.port, is_default_port(from.scheme, port) ? KAP_STR("") : port);
     return from.scheme.n && from.host.n && same_port &&
-           (same(from.host, host) || same(from.host, kap_str(o->hostname)));
+           (equal_nocase(from.host, host) || equal_nocase(from.host, kap_str(o->hostname)));
 }
 
 /* A page sends such a request to another origin only after a preflight. */
@@ -179,12 +179,12 @@ static bool is_ip(struct kap_str host)
     return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
-static bool is_below(struct kap_str host, struct kap_str domain)
+static bool is_subdomain(struct kap_str host, struct kap_str domain)
 {
     while (domain.n && domain.p[domain.n - 1] == '.') /* "search ." names no domain */
         domain.n--;
     return domain.n > 0 && host.n > domain.n + 1 && host.p[host.n - domain.n - 1] == '.' &&
-           same(kap_strn(host.p + host.n - domain.n, domain.n), domain);
+           equal_nocase(kap_strn(host.p + host.n - domain.n, domain.n), domain);
 }
 
 /* Names that cannot be registered outside of this network: below a search domain of the resolver, below a private
@@ -195,9 +195,9 @@ static bool is_of_this_network(const struct kap_origins *o, struct kap_str host)
                                            "local", "localhost", "localdomain", "private",  "svc" };
     bool found = false;
     for (char *const *domain = o->resolver.dnsrch; *domain && !found; domain++)
-        found = is_below(host, kap_str(*domain));
+        found = is_subdomain(host, kap_str(*domain));
     for (size_t i = 0; i < KAP_COUNT(private) && !found; i++)
-        found = is_below(host, kap_str(private[i]));
+        found = is_subdomain(host, kap_str(private[i]));
     return found;
 }
 
@@ -207,10 +207,11 @@ static bool is_our_name(const struct kap_origins *o, const char *header)
     struct kap_str host, port;
     split_port(kap_str(header), &host, &port);
     bool ours = host.n > 0 &&
-                (o->any || !memchr(host.p, '.', host.n) || is_ip(host) || same(host, kap_str(o->hostname)) ||
-                 same(host, kap_str(o->machine)) || is_of_this_network(o, host) || is_members(o, host));
+                (o->allows_any_page || !memchr(host.p, '.', host.n) || is_ip(host) ||
+                 equal_nocase(host, kap_str(o->hostname)) || equal_nocase(host, kap_str(o->machine_name)) ||
+                 is_of_this_network(o, host) || is_member_address(o, host));
     for (size_t i = 0; i < o->nknown && !ours; i++)
-        ours = same(host, o->known[i].host);
+        ours = equal_nocase(host, o->known[i].host);
     return ours;
 }
 
@@ -253,9 +254,9 @@ bool kap_origins_admit(const struct kap_origins *o, const struct kap_browser_cal
             c->host ? c->host : "");
         return false;
     }
-    const bool asks = strcmp(c->method, "OPTIONS") == 0;
+    const bool is_options = strcmp(c->method, "OPTIONS") == 0;
     if (only_reads(c->method) ||
-        (asks ? !c->asks_for || !c->origin || kap_origins_may_read(o, c->origin) : may_change(o, c)))
+        (is_options ? !c->preflight_method || !c->origin || kap_origins_may_read(o, c->origin) : may_change(o, c)))
         return true;
     kap_buf_addf(
         why, "a page of another origin (%.200s) may not change anything: [http] allowed-origins lists those that may",

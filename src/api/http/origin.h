@@ -37,9 +37,9 @@ struct kap_browser_call {
     const char *site, *mode; /* Sec-Fetch-Site, Sec-Fetch-Mode */
     const char *language;    /* Accept-Language */
     const char *forwarded_for, *connection, *content_type;
-    bool for_proxied_pages; /* its route is KAP_FOR_PROXIED_PAGES */
-    bool for_links;         /* its route is KAP_FOR_LINKS: any page may call */
-    const char *asks_for;   /* Access-Control-Request-Method: a preflight */
+    bool for_proxied_pages;       /* its route is KAP_FOR_PROXIED_PAGES */
+    bool for_links;               /* its route is KAP_FOR_LINKS: any page may call */
+    const char *preflight_method; /* Access-Control-Request-Method: a preflight */
 };
 
 /* Owned. */

@@ -10,18 +10,18 @@
 #include <sys/resource.h>
 
 enum {
-    AT_ONCE = 2,       /* wrong passwords that are answered without a pause: people mistype */
-    TOGETHER = 3,      /* of one user from one address that are checked, or wait for their answer, at one time */
-    NAMES_MAX = 10000, /* that are remembered */
+    UNDELAYED_FAILURES = 2, /* wrong passwords that are answered without a pause: people mistype */
+    SLOTS_PER_CLIENT = 3,   /* of one user from one address that are checked, or wait for their answer, at one time */
+    MAX_CLIENTS = 10000,    /* that are remembered */
     THREADS_MAX = 8,
 };
 #define LONGEST_PAUSE_NS (3 * KAP_S) /* clients wait 5 s and more, and are to see that their password is wrong */
-#define HELD_NS (15 * KAP_S)
+#define MAX_QUEUED_NS (15 * KAP_S)
 #define FORGET_NS (15 * KAP_MINUTE)
 
 /* Unfinished password checks of one user from one address. */
 struct kap_password_client {
-    unsigned guesses, busy; /* busy: checked now, or waiting for the answer */
+    unsigned nchecks, nbusy; /* busy: checked now, or waiting for the answer */
 };
 
 struct failures {
@@ -35,15 +35,15 @@ struct kap_password_checks {
     pthread_t threads[THREADS_MAX];
     unsigned nthreads;
     struct kap_password_check *first; /* the latest one */
-    struct kap_map *guessers;         /* by `who` */
+    struct kap_map *clients;          /* by `who` */
     struct kap_map *failures;         /* likewise */
-    bool ending, stopped;
+    bool is_ending, is_stopped;
 };
 
 int64_t kap_password_check_pause_ns(unsigned n)
 {
-    const unsigned steps = n > AT_ONCE ? KAP_MIN(n - AT_ONCE - 1, 8U) : 0;
-    return n > AT_ONCE ? KAP_MIN((250 * KAP_MS) << steps, LONGEST_PAUSE_NS) : 0;
+    const unsigned steps = n > UNDELAYED_FAILURES ? KAP_MIN(n - UNDELAYED_FAILURES - 1, 8U) : 0;
+    return n > UNDELAYED_FAILURES ? KAP_MIN((250 * KAP_MS) << steps, LONGEST_PAUSE_NS) : 0;
 }
 
 static int64_t now_ns(void)
@@ -53,31 +53,31 @@ static int64_t now_ns(void)
 
 /* --- what is remembered; with the lock held --- */
 
-static void forget_old(struct kap_password_checks *all, int64_t now)
+static void forget_old_failures(struct kap_password_checks *all, int64_t now)
 {
-    struct kap_str who;
+    struct kap_str client_key;
     void *f;
     bool found = true;
-    while (found && kap_map_len(all->failures) >= NAMES_MAX) {
+    while (found && kap_map_len(all->failures) >= MAX_CLIENTS) {
         found = false;
-        for (size_t i = 0; !found && kap_map_next(all->failures, &i, &who, &f);)
+        for (size_t i = 0; !found && kap_map_next(all->failures, &i, &client_key, &f);)
             found = now - ((struct failures *)f)->last_ns > FORGET_NS;
         if (found)
-            kap_free(kap_map_del(all->failures, who));
+            kap_free(kap_map_del(all->failures, client_key));
     }
 }
 
 /* Returns how long its answer waits. */
-static int64_t note_wrong(struct kap_password_checks *all, const char *who)
+static int64_t count_failure(struct kap_password_checks *all, const char *client_key)
 {
     const int64_t now = now_ns();
-    struct failures *f = kap_map_get(all->failures, kap_str(who));
+    struct failures *f = kap_map_get(all->failures, kap_str(client_key));
     if (!f) {
-        forget_old(all, now);
-        if (kap_map_len(all->failures) >= NAMES_MAX) /* of a client that tries names */
+        forget_old_failures(all, now);
+        if (kap_map_len(all->failures) >= MAX_CLIENTS) /* of a client that tries names */
             return LONGEST_PAUSE_NS;
         f = KAP_NEW(struct failures);
-        kap_map_put(all->failures, kap_str(who), f);
+        kap_map_put(all->failures, kap_str(client_key), f);
     }
     f->n = now - f->last_ns > FORGET_NS ? 1 : f->n + 1;
     f->last_ns = now;
@@ -86,27 +86,27 @@ static int64_t note_wrong(struct kap_password_checks *all, const char *who)
 
 /* --- whose turn it is; with the lock held --- */
 
-static void put_in(struct kap_password_checks *all, struct kap_password_check *g)
+static void link_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
-    g->by = kap_map_get(all->guessers, kap_str(g->who));
-    if (!g->by) {
-        g->by = KAP_NEW(struct kap_password_client);
-        kap_map_put(all->guessers, kap_str(g->who), g->by);
+    g->client = kap_map_get(all->clients, kap_str(g->client_key));
+    if (!g->client) {
+        g->client = KAP_NEW(struct kap_password_client);
+        kap_map_put(all->clients, kap_str(g->client_key), g->client);
     }
-    g->by->guesses++;
+    g->client->nchecks++;
     g->next = all->first;
     all->first = g;
 }
 
-static void take_out(struct kap_password_checks *all, const struct kap_password_check *g)
+static void unlink_check(struct kap_password_checks *all, const struct kap_password_check *g)
 {
     struct kap_password_check **at = &all->first;
     while (*at != g)
         at = &(*at)->next;
     *at = g->next;
-    g->by->busy -= g->state != KAP_PASSWORD_CHECK_HELD;
-    if (--g->by->guesses == 0)
-        kap_free(kap_map_del(all->guessers, kap_str(g->who)));
+    g->client->nbusy -= g->state != KAP_PASSWORD_CHECK_QUEUED;
+    if (--g->client->nchecks == 0)
+        kap_free(kap_map_del(all->clients, kap_str(g->client_key)));
 }
 
 /* One that is to be answered now. NULL: none, *ret_until_ns says until when. */
@@ -115,9 +115,9 @@ static struct kap_password_check *find_due(struct kap_password_checks *all, int6
     const int64_t now = now_ns();
     *ret_until_ns = INT64_MAX;
     for (struct kap_password_check *g = all->first; g; g = g->next) {
-        if (g->state == KAP_PASSWORD_CHECK_CHECKED)
+        if (g->state == KAP_PASSWORD_CHECK_RUNNING)
             continue;
-        if (all->ending || g->until_ns <= now)
+        if (all->is_ending || g->until_ns <= now)
             return g;
         *ret_until_ns = KAP_MIN(*ret_until_ns, g->until_ns);
     }
@@ -125,65 +125,65 @@ static struct kap_password_check *find_due(struct kap_password_checks *all, int6
 }
 
 /* The next one to check, which has its turn from now on. NULL: none. */
-static struct kap_password_check *take_turn(struct kap_password_checks *all)
+static struct kap_password_check *claim_next_check(struct kap_password_checks *all)
 {
-    struct kap_password_check *g = all->ending ? NULL : all->first;
-    while (g && (g->state != KAP_PASSWORD_CHECK_HELD || g->by->busy >= TOGETHER))
+    struct kap_password_check *g = all->is_ending ? NULL : all->first;
+    while (g && (g->state != KAP_PASSWORD_CHECK_QUEUED || g->client->nbusy >= SLOTS_PER_CLIENT))
         g = g->next;
     if (g) {
-        g->state = KAP_PASSWORD_CHECK_CHECKED;
-        g->by->busy++;
+        g->state = KAP_PASSWORD_CHECK_RUNNING;
+        g->client->nbusy++;
     }
     return g;
 }
 
 /* Lets go of the lock for the check itself. */
-static void check(struct kap_password_checks *all, struct kap_password_check *g)
+static void run_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
     kap_unlock(&all->lock);
     const bool right = g->check(g);
     kap_lock(&all->lock);
     if (right) {
-        kap_free(kap_map_del(all->failures, kap_str(g->who)));
-        take_out(all, g);
+        kap_free(kap_map_del(all->failures, kap_str(g->client_key)));
+        unlink_check(all, g);
         kap_unlock(&all->lock);
         g->done(g, KAP_PASSWORD_CHECK_RIGHT);
         kap_lock(&all->lock);
     } else {
-        g->until_ns = now_ns() + note_wrong(all, g->who);
-        g->state = KAP_PASSWORD_CHECK_PAUSED;
+        g->until_ns = now_ns() + count_failure(all, g->client_key);
+        g->state = KAP_PASSWORD_CHECK_DELAYED;
     }
     pthread_cond_broadcast(&all->changed);
 }
 
 /* The turn of `g` goes to one that waits already. Otherwise a client that gets its answer and guesses again at once would
  * always be the latest, and the right user would never have a turn. */
-static void finish(struct kap_password_checks *all, struct kap_password_check *g)
+static void finish_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
-    const enum kap_password_check_result result = g->state == KAP_PASSWORD_CHECK_PAUSED ? KAP_PASSWORD_CHECK_WRONG
-                                                                                        : KAP_PASSWORD_CHECK_REFUSED;
-    take_out(all, g);
-    struct kap_password_check *next = take_turn(all);
+    const enum kap_password_check_result result = g->state == KAP_PASSWORD_CHECK_DELAYED ? KAP_PASSWORD_CHECK_WRONG
+                                                                                         : KAP_PASSWORD_CHECK_REFUSED;
+    unlink_check(all, g);
+    struct kap_password_check *next = claim_next_check(all);
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
     g->done(g, result);
     kap_lock(&all->lock);
     if (next)
-        check(all, next);
+        run_check(all, next);
 }
 
-static void *work(void *arg)
+static void *run_password_thread(void *arg)
 {
     struct kap_password_checks *all = arg;
     (void)setpriority(PRIO_PROCESS, 0, 10); /* of this thread: who guesses does not slow the tasks down */
     kap_lock(&all->lock);
-    while (!all->stopped) {
+    while (!all->is_stopped) {
         int64_t until_ns;
-        struct kap_password_check *due = find_due(all, &until_ns), *next = due ? NULL : take_turn(all);
+        struct kap_password_check *due = find_due(all, &until_ns), *next = due ? NULL : claim_next_check(all);
         if (due)
-            finish(all, due);
+            finish_check(all, due);
         else if (next)
-            check(all, next);
+            run_check(all, next);
         else if (until_ns == INT64_MAX)
             kap_cond_wait(&all->changed, &all->lock);
         else
@@ -198,12 +198,12 @@ static void *work(void *arg)
 enum kap_status kap_password_checks_new(unsigned threads, struct kap_password_checks **ret, struct kap_error *err)
 {
     struct kap_password_checks *all = KAP_NEW(struct kap_password_checks);
-    all->guessers = kap_map_new();
+    all->clients = kap_map_new();
     all->failures = kap_map_new();
     kap_mutex_init(&all->lock, "http/guesses");
     pthread_cond_init(&all->changed, NULL);
     for (; all->nthreads < KAP_MIN(threads, (unsigned)THREADS_MAX); all->nthreads++) {
-        if (kap_thread_start(&all->threads[all->nthreads], "http password", work, all) != 0) {
+        if (kap_thread_start(&all->threads[all->nthreads], "http password", run_password_thread, all) != 0) {
             kap_password_checks_free(all);
             return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP");
         }
@@ -215,9 +215,9 @@ enum kap_status kap_password_checks_new(unsigned threads, struct kap_password_ch
 void kap_password_checks_add(struct kap_password_checks *all, struct kap_password_check *g)
 {
     kap_lock(&all->lock);
-    g->state = KAP_PASSWORD_CHECK_HELD;
-    g->until_ns = now_ns() + HELD_NS;
-    put_in(all, g);
+    g->state = KAP_PASSWORD_CHECK_QUEUED;
+    g->until_ns = now_ns() + MAX_QUEUED_NS;
+    link_check(all, g);
     pthread_cond_signal(&all->changed);
     kap_unlock(&all->lock);
 }
@@ -225,7 +225,7 @@ void kap_password_checks_add(struct kap_password_checks *all, struct kap_passwor
 void kap_password_checks_end(struct kap_password_checks *all)
 {
     kap_lock(&all->lock);
-    all->ending = true;
+    all->is_ending = true;
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
 }
@@ -236,7 +236,7 @@ void kap_password_checks_free(struct kap_password_checks *all)
     if (!all)
         return;
     kap_lock(&all->lock);
-    all->stopped = true;
+    all->is_stopped = true;
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
     for (unsigned i = 0; i < all->nthreads; i++)
@@ -244,7 +244,7 @@ void kap_password_checks_free(struct kap_password_checks *all)
     for (size_t i = 0; kap_map_next(all->failures, &i, NULL, &f);)
         kap_free(f);
     kap_map_free(all->failures);
-    kap_map_free(all->guessers); /* empty: all are done */
+    kap_map_free(all->clients); /* empty: all are done */
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);

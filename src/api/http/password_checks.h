@@ -22,14 +22,14 @@ enum kap_password_check_result {
 };
 
 struct kap_password_check {
-    const char *who;                             /* user and address */
+    const char *client_key;                      /* user and address */
     bool (*check)(struct kap_password_check *g); /* on a thread for it: is the password right? */
     void (*done)(struct kap_password_check *g, enum kap_password_check_result result); /* once, on any thread */
     /* the rest is for password_checks.c */
-    enum { KAP_PASSWORD_CHECK_HELD, KAP_PASSWORD_CHECK_CHECKED, KAP_PASSWORD_CHECK_PAUSED } state;
+    enum { KAP_PASSWORD_CHECK_QUEUED, KAP_PASSWORD_CHECK_RUNNING, KAP_PASSWORD_CHECK_DELAYED } state;
     int64_t until_ns;
     struct kap_password_check *next;
-    struct kap_password_client *by;
+    struct kap_password_client *client;
 };
 
 /* How long the answer to the n-th wrong password in a row waits. */

@@ -73,8 +73,8 @@ void kap_request_free(struct kap_request *rq)
     kap_unpacker_free(rq->unpacker);
     if (rq->intake)
         rq->route->intake->done(rq->intake);
-    kap_httpd_body_give(rq->server, &rq->body);
-    (void)kap_bodies_hold(kap_httpd_bodies(rq->server), &rq->share, 0);
+    kap_httpd_release_body(rq->server, &rq->body);
+    (void)kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, 0);
     kap_buf_done(&rq->out);
     pthread_cond_destroy(&rq->stream_wakes);
     kap_mutex_destroy(&rq->stream_lock);
@@ -116,7 +116,7 @@ void kap_request_parse(struct kap_request *rq, const char *url, const char *meth
     }
     const char *encoding = kap_request_header(rq, "Content-Encoding");
     if (encoding && (strcasecmp(encoding, "gzip") == 0 || strcasecmp(encoding, "x-gzip") == 0))
-        rq->packed = true;
+        rq->is_gzipped = true;
 }
 
 /* --- what handlers read --- */
@@ -145,9 +145,9 @@ const char *kap_request_target(const struct kap_request *rq)
     return rq->uri;
 }
 
-bool kap_request_is_inner(const struct kap_request *rq)
+bool kap_request_is_from_member(const struct kap_request *rq)
 {
-    return rq->inner;
+    return rq->is_from_member;
 }
 
 unsigned kap_request_flags(const struct kap_request *rq)
@@ -171,7 +171,8 @@ struct kap_str kap_request_body(const struct kap_request *rq)
 }
 
 /* A route names its parameters, so that the description of the API can be held against them. */
-__attribute__((unused)) static bool is_named(const struct kap_route *route, const char *name) /* in assertions */
+__attribute__((unused)) static bool is_listed_parameter(const struct kap_route *route,
+                                                        const char *name) /* in assertions */
 {
     return route == NULL || (route->query && *route->query == '*') || strcmp(name, "u") == 0 ||
            strcmp(name, "p") == 0 || kap_name_is_among(route->query, kap_str(name));
@@ -184,7 +185,7 @@ void *kap_request_intake(const struct kap_request *rq)
 
 struct kap_str kap_request_query(const struct kap_request *rq, const char *name)
 {
-    assert(is_named(rq->route, name));
+    assert(is_listed_parameter(rq->route, name));
     for (size_t i = 0; i < rq->nquery; i++) {
         if (kap_str_is(rq->query[i].name, name))
             return rq->query[i].value;
@@ -194,7 +195,7 @@ struct kap_str kap_request_query(const struct kap_request *rq, const char *name)
 
 bool kap_request_has_query(const struct kap_request *rq, const char *name)
 {
-    assert(is_named(rq->route, name));
+    assert(is_listed_parameter(rq->route, name));
     for (size_t i = 0; i < rq->nquery; i++) {
         if (kap_str_is(rq->query[i].name, name))
             return true;
@@ -204,7 +205,7 @@ bool kap_request_has_query(const struct kap_request *rq, const char *name)
 
 size_t kap_request_query_all(const struct kap_request *rq, const char *name, const struct kap_str **ret)
 {
-    assert(is_named(rq->route, name));
+    assert(is_listed_parameter(rq->route, name));
     struct kap_str *values = KAP_ARENA_ARRAY(rq->arena, struct kap_str, rq->nquery + 1);
     size_t n = 0;
     for (size_t i = 0; i < rq->nquery; i++) {
@@ -226,12 +227,12 @@ bool kap_request_query_at(const struct kap_request *rq, size_t i, struct kap_str
 
 const char *kap_request_header(const struct kap_request *rq, const char *name)
 {
-    if (rq->inner)
+    if (rq->is_from_member)
         return strcasecmp(name, "Accept") == 0 && rq->accept[0] ? rq->accept : NULL;
     return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
 }
 
-static enum MHD_Result look_for_relay(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
+static enum MHD_Result detect_relay_header(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
 {
     static const char *const names[] = { "X-Forwarded-", "Forwarded", "Origin", "Sec-Fetch-", "X-Real-IP", "Via" };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
@@ -243,8 +244,8 @@ static enum MHD_Result look_for_relay(void *ctx, enum MHD_ValueKind kind, const 
 bool kap_request_is_relayed(const struct kap_request *rq)
 {
     bool found = false;
-    if (!rq->inner)
-        MHD_get_connection_values(rq->conn, MHD_HEADER_KIND, look_for_relay, &found);
+    if (!rq->is_from_member)
+        MHD_get_connection_values(rq->conn, MHD_HEADER_KIND, detect_relay_header, &found);
     return found;
 }
 
@@ -441,14 +442,15 @@ static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
         kap_lock(&rq->stream_lock);
         rq->stream_woken = false;
         kap_unlock(&rq->stream_lock);
-        const int64_t n = kap_request_stopping(rq) || rq->abandoned ? -1
-                                                                    : rq->stream.read(rq->stream.ctx, pos, buf, max);
+        const int64_t n = kap_request_is_stopping(rq) || rq->is_abandoned
+                              ? -1
+                              : rq->stream.read(rq->stream.ctx, pos, buf, max);
         if (n != 0)
             return n < 0 ? MHD_CONTENT_READER_END_OF_STREAM : (ssize_t)n;
         kap_lock(&rq->stream_lock);
         const bool waits = !rq->stream_woken;
         if (waits) {
-            rq->stream_waits = true;
+            rq->is_stream_waiting = true;
             MHD_suspend_connection(rq->conn);
         }
         kap_unlock(&rq->stream_lock);
@@ -460,8 +462,8 @@ static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
 void kap_stream_wake(struct kap_request *rq)
 {
     kap_lock(&rq->stream_lock);
-    if (rq->stream_waits) {
-        rq->stream_waits = false;
+    if (rq->is_stream_waiting) {
+        rq->is_stream_waiting = false;
         kap_http_thread_resume(rq->thread, rq->conn);
     }
     rq->stream_woken = true;
@@ -471,19 +473,19 @@ void kap_stream_wake(struct kap_request *rq)
 
 void kap_request_abandon(struct kap_request *rq)
 {
-    rq->abandoned = true;
+    rq->is_abandoned = true;
     kap_stream_wake(rq);
 }
 
-static void pack(struct kap_request *rq)
+static void compress_response(struct kap_request *rq)
 {
-    struct kap_buf packed = { 0 };
-    kap_gzip(kap_buf_str(&rq->out), &packed);
+    struct kap_buf compressed = { 0 };
+    kap_gzip(kap_buf_str(&rq->out), &compressed);
     kap_buf_done(&rq->out);
-    rq->out = packed;
+    rq->out = compressed;
 }
 
-static bool wants_gzip(const struct kap_request *rq)
+static bool should_compress(const struct kap_request *rq)
 {
     const char *accept = kap_request_header(rq, "Accept-Encoding");
     return accept && strstr(accept, "gzip") && rq->out.n > 0 && !rq->has_stream &&
@@ -506,14 +508,14 @@ static void add_cors(const struct kap_request *rq, struct MHD_Response *response
                             "X-HTTP-Method-Override");
 }
 
-enum MHD_Result kap_request_answer(struct kap_request *rq)
+enum MHD_Result kap_request_send_response(struct kap_request *rq)
 {
     if (!rq->replied)
         kap_reply_error(rq, 500, "the call gave no response");
-    kap_connection_is(rq->connection, rq->has_stream ? KAP_CONNECTION_STREAM : KAP_CONNECTION_BUSY, rq);
-    const bool gzip = wants_gzip(rq);
+    kap_connection_set_stage(rq->connection, rq->has_stream ? KAP_CONNECTION_STREAM : KAP_CONNECTION_BUSY, rq);
+    const bool gzip = should_compress(rq);
     if (gzip)
-        pack(rq);
+        compress_response(rq);
     struct MHD_Response *response;
     if (rq->has_stream) {
         const uint64_t size = rq->stream.size == UINT64_MAX ? MHD_SIZE_UNKNOWN : rq->stream.size;
@@ -539,8 +541,8 @@ enum MHD_Result kap_request_answer(struct kap_request *rq)
         MHD_add_response_header(response, "Set-Cookie", rq->cookie);
     if (rq->unknown)
         MHD_add_response_header(response, "X-Kapacitor-Warning", rq->unknown);
-    if (rq->remark)
-        MHD_add_response_header(response, "X-Kapacitor-Warning", rq->remark);
+    if (rq->warning)
+        MHD_add_response_header(response, "X-Kapacitor-Warning", rq->warning);
     for (const struct kap_reply_header *h = rq->headers; h; h = h->next)
         MHD_add_response_header(response, h->name, h->value);
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");

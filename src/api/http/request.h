@@ -34,9 +34,9 @@ struct kap_request {
     size_t nquery;
     int64_t start_wall, start_mono;
     struct kap_str user;
-    enum { NOT_JUDGED, ADMITTED, REFUSED } judged;
-    bool judging; /* on a thread for passwords */
-    struct kap_password_check guess;
+    enum { ACCESS_UNDECIDED, ACCESS_GRANTED, ACCESS_REFUSED } access;
+    bool is_checking_access; /* on a thread for passwords */
+    struct kap_password_check password_check;
     bool (*check_password)(struct kap_request *rq); /* see kap_request_check_password() */
     struct kap_str tried_name;                      /* see kap_request_try_password() */
     bool wrong_password;
@@ -47,15 +47,15 @@ struct kap_request {
     struct kap_buf body;
     struct kap_body_share share; /* of the memory for bodies */
     size_t max_body;
-    void *intake;      /* of the route; NULL: the body is kept */
-    uint64_t passed;   /* bytes that it was given */
-    uint64_t received; /* as sent, packed */
+    void *intake;            /* of the route; NULL: the body is kept */
+    uint64_t intake_bytes;   /* bytes that it was given */
+    uint64_t received_bytes; /* as sent, packed */
     const char *unpack_error;
-    bool no_room;                  /* for the body */
+    bool is_body_refused;          /* for the body */
     struct kap_unpacker *unpacker; /* while a packed body arrives */
     /* progress */
     struct kap_admission_ticket ticket;
-    kap_route_fn later;          /* instead of the route's; resumes the request itself */
+    kap_route_fn pool_fn;        /* instead of the route's; resumes the request itself */
     void *data;                  /* the handler's */
     struct kap_http_watch watch; /* see kap_request_watch() */
     struct kap_request *prev_active, *next_active;
@@ -71,24 +71,24 @@ struct kap_request {
     kap_mutex stream_lock;
     pthread_cond_t stream_wakes; /* of an inner request */
     bool stream_woken;
-    bool inner;          /* of another member (api/v1/peer_call.h): there is no connection */
+    bool is_from_member; /* of another member (api/v1/peer_call.h): there is no connection */
     const char *accept;  /* its header, when inner */
     const char *unknown; /* names that the route does not know, as a sentence; NULL: none */
     const char *cookie;  /* to be set; NULL: none */
     const char *refusal; /* see kap_request_set_refusal(); NULL: none */
-    const char *remark;  /* see kap_httpd_remark(); NULL: none */
+    const char *warning; /* see kap_httpd_set_warning_fn(); NULL: none */
     int status;
-    _Atomic bool abandoned; /* the peer of a stream hung up */
-    bool seen_headers, suspended, replied, too_large, packed, has_stream, stream_waits;
+    _Atomic bool is_abandoned; /* the peer of a stream hung up */
+    bool seen_headers, suspended, replied, too_large, is_gzipped, has_stream, is_stream_waiting;
     kap_uuid id;
 };
 
 const char *kap_httpd_version(const struct kap_httpd *h);
 const struct kap_origins *kap_httpd_origins(const struct kap_httpd *h); /* NULL: there are none */
 /* The pattern of a KAP_FOR_LINKS route that this path is below; NULL: the path contains no secret. */
-const char *kap_httpd_secret_below(const struct kap_httpd *h, struct kap_str path);
+const char *kap_httpd_find_secret_prefix(const struct kap_httpd *h, struct kap_str path);
 struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h);
-void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body); /* kap_bodies_give() */
+void kap_httpd_release_body(struct kap_httpd *h, struct kap_buf *body); /* kap_bodies_release_buffer() */
 
 /* request.c */
 const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN]); /* its address; "": none */
@@ -101,17 +101,17 @@ struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *
 void kap_request_free(struct kap_request *rq);
 /* Method and path only. */
 void kap_request_set_path(struct kap_request *rq, const char *url, const char *method, const char *protocol);
-void kap_httpd_route(struct kap_request *rq); /* httpd.c: finds the route */
+void kap_httpd_route_request(struct kap_request *rq); /* httpd.c: finds the route */
 void kap_request_parse(struct kap_request *rq, const char *url, const char *method, const char *protocol);
 uint64_t kap_request_drain_limit(const struct kap_request *rq);
 /* Takes a piece of the body, unpacking it; false: give up on the connection. */
-bool kap_request_take(struct kap_request *rq, const char *data, size_t n);
+bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t n);
 /* Frees the body and its share of the memory, while the request waits for its answer. */
 void kap_request_drop_body(struct kap_request *rq);
 /* What is wrong with the whole body, NULL if nothing. */
 const char *kap_request_body_error(struct kap_request *rq, int *ret_status);
 /* Hands the answer to libmicrohttpd. */
-enum MHD_Result kap_request_answer(struct kap_request *rq);
+enum MHD_Result kap_request_send_response(struct kap_request *rq);
 void kap_request_log(const struct kap_request *rq);
 
 /* unknown_params.c */

@@ -10,7 +10,7 @@
 #include <strings.h>
 
 /* A URL without the passwords that its parameters `p` may carry. */
-static struct kap_str without_passwords(const struct kap_request *rq, const char *url)
+static struct kap_str redact_passwords(const struct kap_request *rq, const char *url)
 {
     struct kap_buf out = { 0 };
     const char *at = url + strcspn(url, "?");
@@ -27,10 +27,11 @@ static struct kap_str without_passwords(const struct kap_request *rq, const char
     return safe;
 }
 
-static struct kap_str address_of(const struct kap_request *rq)
+static struct kap_str get_loggable_uri(const struct kap_request *rq)
 {
-    const char *secret = kap_httpd_secret_below(rq->server, rq->path);
-    return secret ? kap_str(kap_arena_printf(rq->arena, "%s[REDACTED]", secret)) : without_passwords(rq, rq->uri);
+    const char *secret_prefix = kap_httpd_find_secret_prefix(rq->server, rq->path);
+    return secret_prefix ? kap_str(kap_arena_printf(rq->arena, "%s[REDACTED]", secret_prefix))
+                         : redact_passwords(rq, rq->uri);
 }
 
 static const char *or_dash(const char *s)
@@ -48,9 +49,9 @@ void kap_request_log(const struct kap_request *rq)
     const struct kap_str user = rq->user.n ? rq->user : kap_request_query(rq, "u");
     kap_log(KAP_LOG_INFO, "http", "http request", kap_kv_s("host", kap_request_peer(rq, address)),
             kap_kv_n("username", user.n ? user : KAP_STR("-")), kap_kv_n("start", kap_buf_str(&start)),
-            kap_kv_s("method", rq->method), kap_kv_n("uri", address_of(rq)), kap_kv_s("protocol", rq->protocol),
+            kap_kv_s("method", rq->method), kap_kv_n("uri", get_loggable_uri(rq)), kap_kv_s("protocol", rq->protocol),
             kap_kv_i("status", rq->status),
-            kap_kv_n("referer", without_passwords(rq, or_dash(kap_request_header(rq, "Referer")))),
+            kap_kv_n("referer", redact_passwords(rq, or_dash(kap_request_header(rq, "Referer")))),
             kap_kv_s("user-agent", or_dash(kap_request_header(rq, "User-Agent"))), kap_kv_s("request-id", rq->id),
             kap_kv_d("duration", kap_clock_system.mono_ns(NULL) - rq->start_mono));
 }

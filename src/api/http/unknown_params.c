@@ -6,13 +6,13 @@
 
 #include <jansson.h>
 
-#define MOST_NAMED 8 /* the answer's header has its limits */
+#define MAX_LISTED 8 /* the answer's header has its limits */
 #define NAME_BYTES 64
 
-struct finding {
+struct name_check {
     struct kap_request *rq;
     const char *kind, **known;
-    size_t nknown, n;
+    size_t nknown, nunknown;
     struct kap_buf text;
 };
 
@@ -25,7 +25,7 @@ bool kap_name_is_among(const char *names, struct kap_str name)
     return false;
 }
 
-static void split(struct finding *f, const char *names)
+static void set_known_names(struct name_check *f, const char *names)
 {
     f->known = KAP_ARENA_ARRAY(f->rq->arena, const char *, strlen(names) / 2 + 1);
     f->nknown = 0;
@@ -33,9 +33,9 @@ static void split(struct finding *f, const char *names)
         f->known[f->nknown++] = kap_arena_str(f->rq->arena, kap_strn(at, strcspn(at, " "))).p;
 }
 
-static void note(struct finding *f, struct kap_str name)
+static void report_unknown(struct name_check *f, struct kap_str name)
 {
-    if (f->n++ >= MOST_NAMED)
+    if (f->nunknown++ >= MAX_LISTED)
         return;
     const struct kap_str cut = kap_strn(name.p, KAP_MIN(name.n, (size_t)NAME_BYTES));
     const int near = kap_closest(kap_arena_str(f->rq->arena, cut).p, f->known, f->nknown);
@@ -46,45 +46,45 @@ static void note(struct finding *f, struct kap_str name)
 }
 
 /* Parameters without a value say nothing. */
-static void look_at_query(struct finding *f, const char *names)
+static void check_query(struct name_check *f, const char *names)
 {
     if (strcmp(names, "*") == 0)
         return;
     f->kind = "parameter";
-    split(f, names);
+    set_known_names(f, names);
     for (size_t i = 0; i < f->rq->nquery; i++) {
         const struct kap_query_pair *q = &f->rq->query[i];
         if (q->value.n && !kap_str_is(q->name, "u") && !kap_str_is(q->name, "p") && !kap_name_is_among(names, q->name))
-            note(f, q->name);
+            report_unknown(f, q->name);
     }
 }
 
-static void look_at_body(struct finding *f, const char *names)
+static void check_body(struct name_check *f, const char *names)
 {
     const struct kap_str body = kap_request_body(f->rq);
     json_t *root = json_loadb(body.p ? body.p : "", body.n, JSON_ALLOW_NUL | JSON_DISABLE_EOF_CHECK, NULL);
     const char *name;
     json_t *v;
     f->kind = "member";
-    split(f, names);
+    set_known_names(f, names);
     json_object_foreach(root, name, v)
     {
         if (!kap_name_is_among(names, kap_str(name)))
-            note(f, kap_str(name));
+            report_unknown(f, kap_str(name));
     }
     json_decref(root);
 }
 
 void kap_request_find_unknown(struct kap_request *rq)
 {
-    struct finding f = { .rq = rq };
+    struct name_check f = { .rq = rq };
     if (rq->nquery)
-        look_at_query(&f, rq->route->query ? rq->route->query : "");
+        check_query(&f, rq->route->query ? rq->route->query : "");
     if (rq->route->body)
-        look_at_body(&f, rq->route->body);
-    if (f.n > MOST_NAMED)
-        kap_buf_addf(&f.text, "; and %zu more", f.n - MOST_NAMED);
-    if (f.n)
+        check_body(&f, rq->route->body);
+    if (f.nunknown > MAX_LISTED)
+        kap_buf_addf(&f.text, "; and %zu more", f.nunknown - MAX_LISTED);
+    if (f.nunknown)
         rq->unknown = kap_arena_strdup(rq->arena, f.text.p);
     kap_buf_done(&f.text);
 }

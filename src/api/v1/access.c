@@ -6,7 +6,7 @@
 static const void *find_config(void *topics, const struct kap_handler_type *type)
 {
     struct kap_handler_env env;
-    kap_topics_env(topics, type, &env);
+    kap_topics_get_env(topics, type, &env);
     return env.nconfigs ? env.config : NULL;
 }
 

@@ -55,11 +55,11 @@ struct kap_api {
     const struct kap_certificates *certificates;
     struct kap_cluster *cluster;
     _Atomic(struct kap_subscriptions *) subscriptions; /* NULL while the inputs do not run */
-    struct kap_cluster_input *order;                   /* NULL: points go straight to the engine */
+    struct kap_cluster_input *cluster_input;           /* NULL: points go straight to the engine */
     struct kap_peers *peers;
     struct kap_proxy *proxy; /* NULL: no request is passed on */
     /* Writes the statistics of the other parts of the server, such as its inputs and its heartbeat. May be NULL. */
-    void (*more_stats)(void *ctx, struct kap_stat_writer *w);
+    void (*write_more_stats)(void *ctx, struct kap_stat_writer *w);
     void *more_stats_ctx;
     const struct kap_config *config;
     struct kap_overrides *overrides;

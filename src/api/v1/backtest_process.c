@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define WAITING_MAX 8
-#define LOOK_NS (200 * INT64_C(1000000))
+#define CLIENT_POLL_NS (200 * INT64_C(1000000))
 
 extern char **environ;
 
@@ -23,17 +23,17 @@ struct run {
     size_t ninput;
     kap_mutex lock;         /* of what follows */
     struct kap_request *rq; /* NULL: nobody listens any more */
-    struct kap_buf waiting; /* lines that were not sent */
+    struct kap_buf output;  /* lines that were not sent */
     size_t sent;
-    bool over;
+    bool is_finished;
     pid_t pid; /* 0: it does not run */
 };
 
 static struct {
     kap_mutex lock;
     pthread_cond_t changed;
-    bool busy;
-    unsigned waiting;
+    bool is_busy;
+    unsigned nwaiting;
 } turn = { .lock = KAP_MUTEX("v1/backtest_process:turn"), .changed = PTHREAD_COND_INITIALIZER };
 
 static void unref(struct run *r)
@@ -41,18 +41,18 @@ static void unref(struct run *r)
     if (atomic_fetch_sub(&r->refs, 1) != 1)
         return;
     kap_mutex_destroy(&r->lock);
-    kap_buf_done(&r->waiting);
+    kap_buf_done(&r->output);
     kap_free(r->input);
     kap_free(r);
 }
 
 /* --- the answer --- */
 
-static void add(struct run *r, struct kap_str text, bool over)
+static void add_output(struct run *r, struct kap_str text, bool is_last)
 {
     kap_lock(&r->lock);
-    kap_buf_add(&r->waiting, text);
-    r->over |= over;
+    kap_buf_add(&r->output, text);
+    r->is_finished |= is_last;
     if (r->rq)
         kap_stream_wake(r->rq);
     kap_unlock(&r->lock);
@@ -62,20 +62,20 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct run *r = ctx;
     kap_lock(&r->lock);
-    const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
+    const size_t n = KAP_MIN(r->output.n - r->sent, max);
     if (n)
-        memcpy(buf, r->waiting.p + r->sent, n);
+        memcpy(buf, r->output.p + r->sent, n);
     r->sent += n;
-    const bool ends = n == 0 && (r->over || kap_request_stopping(r->rq));
-    if (r->sent == r->waiting.n) {
-        kap_buf_reset(&r->waiting);
+    const bool ends = n == 0 && (r->is_finished || kap_request_is_stopping(r->rq));
+    if (r->sent == r->output.n) {
+        kap_buf_reset(&r->output);
         r->sent = 0;
     }
     kap_unlock(&r->lock);
     return ends ? -1 : (int64_t)n;
 }
 
-static void stop_listening(void *ctx)
+static void on_response_done(void *ctx)
 {
     struct run *r = ctx;
     kap_lock(&r->lock);
@@ -86,7 +86,7 @@ static void stop_listening(void *ctx)
     unref(r);
 }
 
-static bool is_wanted(struct run *r)
+static bool has_client(struct run *r)
 {
     kap_lock(&r->lock);
     const bool wanted = r->rq != NULL;
@@ -97,7 +97,7 @@ static bool is_wanted(struct run *r)
 /* --- the process --- */
 
 /* The program of this server, also when an upgrade has replaced its file. */
-static int spawn(int in, int out, pid_t *pid)
+static int spawn_process(int in, int out, pid_t *pid)
 {
     char program[] = "kapacitord", command[] = "backtest";
     char *const argv[] = { program, command, NULL };
@@ -131,17 +131,17 @@ static void write_input(const struct run *r, int to)
     }
 }
 
-static void pass_on(struct run *r, int from)
+static void forward_output(struct run *r, int from)
 {
     char piece[16384];
     ssize_t n;
     while ((n = read(from, piece, sizeof piece)) > 0 || (n < 0 && errno == EINTR))
         if (n > 0)
-            add(r, kap_strn(piece, (size_t)n), false);
+            add_output(r, kap_strn(piece, (size_t)n), false);
 }
 
 /* What its last line did not say. */
-static void await_end(struct run *r)
+static void await_exit(struct run *r)
 {
     int status = 0;
     while (waitpid(r->pid, &status, 0) < 0 && errno == EINTR)
@@ -152,10 +152,11 @@ static void await_end(struct run *r)
     if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == KAP_BACKTEST_FAILED))
         return;
     const bool is_slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU;
-    add(r,
-        is_slow ? KAP_STR("{\"error\":\"the backtest took too much processor time: choose a shorter range\"}\n")
-                : KAP_STR("{\"error\":\"the backtest was ended, or ran out of memory: choose a shorter range\"}\n"),
-        false);
+    add_output(r,
+               is_slow
+                   ? KAP_STR("{\"error\":\"the backtest took too much processor time: choose a shorter range\"}\n")
+                   : KAP_STR("{\"error\":\"the backtest was ended, or ran out of memory: choose a shorter range\"}\n"),
+               false);
 }
 
 static void run_process(struct run *r)
@@ -163,7 +164,7 @@ static void run_process(struct run *r)
     int in[2] = { -1, -1 }, out[2] = { -1, -1 }, rc = -1;
     if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0) {
         kap_lock(&r->lock);
-        rc = r->rq ? spawn(in[0], out[1], &r->pid) : ECANCELED;
+        rc = r->rq ? spawn_process(in[0], out[1], &r->pid) : ECANCELED;
         kap_unlock(&r->lock);
     }
     close(in[0]);
@@ -172,10 +173,10 @@ static void run_process(struct run *r)
         write_input(r, in[1]);
     close(in[1]);
     if (rc == 0) {
-        pass_on(r, out[0]);
-        await_end(r);
+        forward_output(r, out[0]);
+        await_exit(r);
     } else {
-        add(r, KAP_STR("{\"error\":\"the process of the backtest cannot be started\"}\n"), false);
+        add_output(r, KAP_STR("{\"error\":\"the process of the backtest cannot be started\"}\n"), false);
     }
     close(out[0]);
 }
@@ -185,46 +186,46 @@ static void run_process(struct run *r)
 static bool take_turn(struct run *r)
 {
     kap_lock(&turn.lock);
-    while (turn.busy && is_wanted(r))
-        kap_cond_wait_for(&turn.changed, &turn.lock, LOOK_NS);
-    const bool mine = !turn.busy;
-    turn.busy |= mine;
-    turn.waiting--;
+    while (turn.is_busy && has_client(r))
+        kap_cond_wait_for(&turn.changed, &turn.lock, CLIENT_POLL_NS);
+    const bool has_turn = !turn.is_busy;
+    turn.is_busy |= has_turn;
+    turn.nwaiting--;
     kap_unlock(&turn.lock);
-    return mine;
+    return has_turn;
 }
 
 static void end_turn(void)
 {
     kap_lock(&turn.lock);
-    turn.busy = false;
+    turn.is_busy = false;
     pthread_cond_broadcast(&turn.changed);
     kap_unlock(&turn.lock);
 }
 
-static void work(void *arg)
+static void run_backtest_thread(void *arg)
 {
     struct run *r = arg;
     if (take_turn(r)) {
         run_process(r);
         end_turn();
     }
-    add(r, KAP_STR(""), true);
+    add_output(r, KAP_STR(""), true);
     unref(r);
 }
 
-static bool may_wait(void)
+static bool try_join_queue(void)
 {
     kap_lock(&turn.lock);
-    const bool may = turn.waiting < WAITING_MAX;
-    turn.waiting += may;
+    const bool has_space = turn.nwaiting < WAITING_MAX;
+    turn.nwaiting += has_space;
     kap_unlock(&turn.lock);
-    return may;
+    return has_space;
 }
 
-void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
+void kap_backtest_respond(struct kap_request *rq, struct kap_str input)
 {
-    if (!may_wait()) {
+    if (!try_join_queue()) {
         kap_reply_error(rq, 503, "%d backtests wait already: try again", WAITING_MAX);
         return;
     }
@@ -234,12 +235,14 @@ void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
     r->ninput = input.n;
     r->rq = rq;
     kap_mutex_init(&r->lock, "v1/backtest_process");
-    const struct kap_stream stream = {
-        .ctx = r, .size = UINT64_MAX, .content_type = "application/x-ndjson", .read = read_lines, .done = stop_listening
-    };
+    const struct kap_stream stream = { .ctx = r,
+                                       .size = UINT64_MAX,
+                                       .content_type = "application/x-ndjson",
+                                       .read = read_lines,
+                                       .done = on_response_done };
     kap_reply_stream(rq, 200, &stream);
-    if (kap_run_in_background("backtest", work, r))
+    if (kap_run_in_background("backtest", run_backtest_thread, r))
         return;
-    add(r, KAP_STR("{\"error\":\"the thread of the backtest cannot be started\"}\n"), true);
+    add_output(r, KAP_STR("{\"error\":\"the thread of the backtest cannot be started\"}\n"), true);
     unref(r);
 }

@@ -8,6 +8,6 @@
 enum { KAP_BACKTEST_FAILED = 3 }; /* the exit code of the process when its last line says why */
 
 /* Answers with lines of JSON; `input` is copied. Too many that wait: 503. */
-void kap_backtest_answer(struct kap_request *rq, struct kap_str input);
+void kap_backtest_respond(struct kap_request *rq, struct kap_str input);
 
 #endif

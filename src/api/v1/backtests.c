@@ -14,15 +14,15 @@
 #include "lang/tick/tick.h"
 #include "tasks/task.h"
 
-#define USUAL_NS (24 * KAP_HOUR)
-#define USUAL_LONG "5m"
+#define DEFAULT_RANGE_NS (24 * KAP_HOUR)
+#define DEFAULT_LONG "5m"
 #define RAISED_MAX 5000
 
-struct making { /* of the request for the process */
+struct input_builder { /* of the request for the process */
     const struct kap_api *api;
     struct kap_request *rq;
     const json_t *body;
-    json_t *to;
+    json_t *input;
     int64_t from_ns, to_ns;
 };
 
@@ -30,7 +30,7 @@ struct making { /* of the request for the process */
 
 /* A backtest runs no programs and writes no files, but its nodes read files as those of a task do. A script that cannot be
  * evaluated is refused here, because it cannot be checked. False: answered. */
-static bool check_host(const struct making *m, const json_t *from, const json_t *given_vars)
+static bool check_file_access(const struct input_builder *m, const json_t *from, const json_t *given_vars)
 {
     struct kap_tick_vars vars = { 0 };
     struct kap_tick_script *script = NULL;
@@ -58,7 +58,7 @@ static bool check_host(const struct making *m, const json_t *from, const json_t 
 }
 
 /* {"script", "vars", "dbrps", ..} of a task; NULL: answered with 404. */
-static json_t *find_task(const struct making *m, struct kap_str id)
+static json_t *find_task(const struct input_builder *m, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
@@ -68,10 +68,10 @@ static json_t *find_task(const struct making *m, struct kap_str id)
     return NULL;
 }
 
-static void add_script(const struct making *m, struct kap_str name, struct kap_str task, const json_t *from,
+static void add_script(const struct input_builder *m, struct kap_str name, struct kap_str task, const json_t *from,
                        json_t *vars)
 {
-    json_t *script = json_object(), *list = json_object_get(m->to, "scripts");
+    json_t *script = json_object(), *list = json_object_get(m->input, "scripts");
     json_object_set_new(script, "name", json_stringn(name.p, name.n));
     json_object_set_new(script, "task", json_stringn(task.n ? task.p : "", task.n));
     json_object_set(script, "script", json_object_get(from, "script"));
@@ -81,7 +81,7 @@ static void add_script(const struct making *m, struct kap_str name, struct kap_s
 }
 
 /* Vars that are given lie over those of the task. */
-static json_t *merged_vars(const json_t *task, const json_t *body)
+static json_t *merge_vars(const json_t *task, const json_t *body)
 {
     json_t *vars = json_copy(json_object_get(task, "vars"));
     json_t *given = json_object_get(body, "vars");
@@ -93,7 +93,7 @@ static json_t *merged_vars(const json_t *task, const json_t *body)
 }
 
 /* A script of the body, or a task with its databases. False: answered. */
-static bool add_rule(const struct making *m)
+static bool add_rule(const struct input_builder *m)
 {
     const struct kap_str id = kap_body_str(m->body, "task"), name = kap_body_str(m->body, "name");
     const bool has_script = kap_body_str(m->body, "script").n > 0;
@@ -104,63 +104,63 @@ static bool add_rule(const struct making *m)
     json_t *task = id.n ? find_task(m, id) : NULL;
     if (id.n && !task)
         return false;
-    json_t *vars = merged_vars(has_script ? NULL : task, m->body);
+    json_t *vars = merge_vars(has_script ? NULL : task, m->body);
     add_script(m, name.n ? name : id.n ? id : KAP_STR("script"), id, has_script ? m->body : task, vars);
     json_decref(vars);
-    json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
+    json_object_set(m->input, "dbrps", json_object_get(task, "dbrps"));
     json_decref(task);
     return true;
 }
 
 /* "compare": the ID of a task, or {"name", "script", "vars"}. A script without vars gets those of the task that it replaces. */
-static bool add_other(const struct making *m)
+static bool add_compared_rule(const struct input_builder *m)
 {
     const json_t *other = json_object_get(m->body, "compare");
     if (json_is_object(other) && kap_body_str(other, "script").n) {
         add_script(m, kap_body_str(other, "name"), KAP_STR(""), other, json_object_get(other, "vars"));
-        return check_host(m, other, json_object_get(other, "vars"));
+        return check_file_access(m, other, json_object_get(other, "vars"));
     }
     const struct kap_str id = kap_body_str(m->body, "compare");
     json_t *task = id.n ? find_task(m, id) : NULL;
     if (task) {
         add_script(m, id, id, task, json_object_get(task, "vars"));
         if (kap_body_str(m->body, "script").n && !json_object_get(m->body, "vars"))
-            json_object_set(json_array_get(json_object_get(m->to, "scripts"), 0), "vars",
+            json_object_set(json_array_get(json_object_get(m->input, "scripts"), 0), "vars",
                             json_object_get(task, "vars"));
-        if (json_array_size(json_object_get(m->to, "dbrps")) == 0)
-            json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
+        if (json_array_size(json_object_get(m->input, "dbrps")) == 0)
+            json_object_set(m->input, "dbrps", json_object_get(task, "dbrps"));
     }
     const bool ok = id.n == 0 || task;
     json_decref(task);
     return ok;
 }
 
-/* The check follows add_other(), which can give the rule the vars of another task. A task that runs as it is stored has
+/* The check follows add_compared_rule(), which can give the rule the vars of another task. A task that runs as it is stored has
  * passed the check when it was defined. False: answered. */
-static bool check_rule(const struct making *m)
+static bool check_rule(const struct input_builder *m)
 {
-    const json_t *rule = json_array_get(json_object_get(m->to, "scripts"), 0);
+    const json_t *rule = json_array_get(json_object_get(m->input, "scripts"), 0);
     const bool is_stored = kap_body_str(m->body, "script").n == 0 &&
                            json_object_size(json_object_get(m->body, "vars")) == 0;
-    return is_stored || check_host(m, rule, json_object_get(rule, "vars"));
+    return is_stored || check_file_access(m, rule, json_object_get(rule, "vars"));
 }
 
 /* --- the range --- */
 
-static bool add_range(struct making *m)
+static bool add_range(struct input_builder *m)
 {
     if (!kap_body_time(m->rq, m->body, "from", &m->from_ns) || !kap_body_time(m->rq, m->body, "to", &m->to_ns))
         return false;
     if (m->to_ns == KAP_NO_TIME)
         m->to_ns = kap_clock_wall(m->api->clock);
-    if (m->from_ns == KAP_NO_TIME && __builtin_sub_overflow(m->to_ns, USUAL_NS, &m->from_ns))
+    if (m->from_ns == KAP_NO_TIME && __builtin_sub_overflow(m->to_ns, DEFAULT_RANGE_NS, &m->from_ns))
         m->from_ns = INT64_MIN + 1;
     if (m->from_ns >= m->to_ns) {
         kap_reply_error(m->rq, 400, "the range ends before it begins");
         return false;
     }
-    kap_json_set_time(m->to, "from", m->from_ns);
-    kap_json_set_time(m->to, "to", m->to_ns);
+    kap_json_set_time(m->input, "from", m->from_ns);
+    kap_json_set_time(m->input, "to", m->to_ns);
     return true;
 }
 
@@ -172,7 +172,7 @@ struct handler_list {
     size_t n, cap;
 };
 
-static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+static void collect_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     struct handler_list *l = ctx;
     if (kap_topic_is_anonymous(topic))
@@ -182,7 +182,7 @@ static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, con
     l->v[l->n++][1] = kap_arena_str(l->arena, id);
 }
 
-static json_t *spec_json(const struct kap_handler_spec *s)
+static json_t *spec_to_json(const struct kap_handler_spec *s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_json j;
@@ -193,26 +193,26 @@ static json_t *spec_json(const struct kap_handler_spec *s)
     return spec;
 }
 
-static void add_handlers(const struct making *m)
+static void add_handlers(const struct input_builder *m)
 {
     struct handler_list all = { .arena = kap_request_arena(m->rq) };
     json_t *list = json_array();
-    kap_topics_each_handler(m->api->topics, note_handler, &all);
+    kap_topics_each_handler(m->api->topics, collect_handler, &all);
     for (size_t i = 0; i < all.n; i++) {
         struct kap_handler_spec spec;
         struct kap_error err;
         if (kap_topic_handlers_get(m->api->handlers, all.v[i][0], all.v[i][1], &spec, &err) != KAP_OK)
             continue; /* it is gone */
-        json_array_append_new(list, spec_json(&spec));
+        json_array_append_new(list, spec_to_json(&spec));
         kap_handler_spec_done(&spec);
     }
     kap_free(all.v);
-    json_object_set_new(m->to, "handlers", list);
+    json_object_set_new(m->input, "handlers", list);
 }
 
 /* --- what was raised --- */
 
-static bool note_raised(void *ctx, const struct kap_recorded_change *c)
+static bool collect_raised_alert(void *ctx, const struct kap_recorded_change *c)
 {
     json_t *list = ctx;
     if (c->alert.level == KAP_LEVEL_OK || c->alert.previous != KAP_LEVEL_OK)
@@ -226,59 +226,59 @@ static bool note_raised(void *ctx, const struct kap_recorded_change *c)
 
 /* Of the task that is compared with, else of the one that is run as it is. The data of an alert may be somewhat older than the
  * alert itself; those from outside the range would count as missed. */
-static void add_raised(const struct making *m)
+static void add_raised_alerts(const struct input_builder *m)
 {
     const struct kap_str other = kap_body_str(m->body, "compare"), id = kap_body_str(m->body, "task");
-    const bool as_it_is = id.n && !json_object_get(m->body, "script") && !json_object_get(m->body, "vars");
-    if (!other.n && !as_it_is)
+    const bool is_unchanged = id.n && !json_object_get(m->body, "script") && !json_object_get(m->body, "vars");
+    if (!other.n && !is_unchanged)
         return;
     json_t *list = json_array();
     const struct kap_history_query q = { .from_ns = m->from_ns, .to_ns = m->to_ns, .task = other.n ? other : id };
-    kap_history_read(m->api->history, &q, list, note_raised, NULL);
-    json_object_set_new(m->to, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
+    kap_history_read(m->api->history, &q, list, collect_raised_alert, NULL);
+    json_object_set_new(m->input, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
 }
 
 /* --- the whole --- */
 
-static void add_config(const struct making *m)
+static void add_config(const struct input_builder *m)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const struct kap_config *config = m->api->overrides ? kap_overrides_config(m->api->overrides) : m->api->config;
     const struct kap_config_root *root = kap_config_section(m->api->config, "");
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/past", root->data_dir.n ? root->data_dir.p : "/var/lib/kapacitor");
     kap_config_print(config, &text);
-    json_object_set_new(m->to, "config", json_stringn(text.p, text.n));
-    json_object_set_new(m->to, "folder", json_string(folder));
+    json_object_set_new(m->input, "config", json_stringn(text.p, text.n));
+    json_object_set_new(m->input, "folder", json_string(folder));
     if (m->api->input_log) {
         kap_input_log_flush(m->api->input_log);
-        json_object_set_new(m->to, "log", json_string(kap_input_log_folder(m->api->input_log)));
+        json_object_set_new(m->input, "log", json_string(kap_input_log_folder(m->api->input_log)));
     }
 }
 
-static void copy_texts(const struct making *m)
+static void copy_options(const struct input_builder *m)
 {
     static const char *const keys[] = { "values", "influxdb", "refresh", "list", "curve" };
     const json_t *dbrps = json_object_get(m->body, "dbrps"), *longer = json_object_get(m->body, "long");
     for (size_t i = 0; i < KAP_COUNT(keys); i++)
-        json_object_set(m->to, keys[i], json_object_get(m->body, keys[i]));
+        json_object_set(m->input, keys[i], json_object_get(m->body, keys[i]));
     if (json_array_size(dbrps))
-        json_object_set(m->to, "dbrps", (json_t *)(uintptr_t)dbrps);
-    json_object_set_new(m->to, "long", longer ? json_deep_copy(longer) : json_string(USUAL_LONG));
+        json_object_set(m->input, "dbrps", (json_t *)(uintptr_t)dbrps);
+    json_object_set_new(m->input, "long", longer ? json_deep_copy(longer) : json_string(DEFAULT_LONG));
 }
 
-static void answer(struct making *m)
+static void start_backtest(struct input_builder *m)
 {
-    if (!add_rule(m) || !add_other(m) || !check_rule(m) || !add_range(m))
+    if (!add_rule(m) || !add_compared_rule(m) || !check_rule(m) || !add_range(m))
         return;
-    copy_texts(m);
+    copy_options(m);
     add_handlers(m);
-    add_raised(m);
+    add_raised_alerts(m);
     add_config(m);
     if (m->api->silences && kap_silences_any(kap_stored_silences_registry(m->api->silences)))
-        json_object_set_new(m->to, "silences", json_true());
-    char *text = json_dumps(m->to, JSON_COMPACT);
+        json_object_set_new(m->input, "silences", json_true());
+    char *text = json_dumps(m->input, JSON_COMPACT);
     if (text)
-        kap_backtest_answer(m->rq, kap_str(text));
+        kap_backtest_respond(m->rq, kap_str(text));
     else
         kap_reply_error(m->rq, 400, "the request holds text that is no UTF-8");
     free(text);
@@ -289,12 +289,12 @@ static void run_backtest(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_config_backtest *settings = kap_config_section(api->config, "backtest");
     json_t *body = kap_body_object(rq);
-    struct making m = { .api = api, .rq = rq, .body = body, .to = json_pack("{s:[]}", "scripts") };
+    struct input_builder m = { .api = api, .rq = rq, .body = body, .input = json_pack("{s:[]}", "scripts") };
     if (body && !settings->enabled)
         kap_reply_error(rq, 403, "[backtest] enabled is false on this server");
     else if (body)
-        answer(&m);
-    json_decref(m.to);
+        start_backtest(&m);
+    json_decref(m.input);
     json_decref(body);
 }
 

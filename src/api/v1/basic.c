@@ -16,12 +16,12 @@
 
 bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why)
 {
-    const enum kap_cluster_readiness standing = kap_cluster_readiness(api->cluster, NULL);
-    if (standing == KAP_CLUSTER_WORKS && !*api->is_setting_up)
-        return !for_data && api->order && kap_cluster_input_waits(api->order, why);
-    const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
+    const enum kap_cluster_readiness readiness = kap_cluster_readiness(api->cluster, NULL);
+    if (readiness == KAP_CLUSTER_WORKS && !*api->is_setting_up)
+        return !for_data && api->cluster_input && kap_cluster_input_is_not_ready(api->cluster_input, why);
+    const bool is_temporary = readiness == KAP_CLUSTER_WORKS || readiness == KAP_CLUSTER_JOINS;
     /* Tasks that run here already get their data meanwhile. */
-    if (for_data && is_passing && kap_engine_count(api->engine) > 0)
+    if (for_data && is_temporary && kap_engine_count(api->engine) > 0)
         return false;
     if (kap_cluster_readiness(api->cluster, why) == KAP_CLUSTER_WORKS)
         kap_buf_adds(why, "this server applies its configuration");
@@ -43,7 +43,7 @@ static void ping_as_influxdb(void *ctx, struct kap_request *rq)
 
 /* --- for load balancers and the like, as InfluxDB has them --- */
 
-static void health(void *ctx, struct kap_request *rq)
+static void show_health(void *ctx, struct kap_request *rq)
 {
     struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     const char *hanging = kap_hanging_thread();
@@ -62,18 +62,18 @@ static void health(void *ctx, struct kap_request *rq)
 }
 
 /* Tasks are restored, and data is taken: also while the disk is full. */
-static void ready(void *ctx, struct kap_request *rq)
+static void show_readiness(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
-    const bool full = kap_disk_problem(api->disk, &disk);
-    KAP_AUTO_BUF struct kap_buf outside = { 0 };
-    const char *why = kap_api_is_unready(api, &outside) ? outside.p : NULL;
+    const bool is_disk_full = kap_disk_describe_problem(api->disk, &disk);
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    const char *why = kap_api_is_unready(api, &reason) ? reason.p : NULL;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");
-    if (full || why) {
+    if (is_disk_full || why) {
         kap_json_member_cstr(&j, "message", why ? why : disk.p);
     }
     kap_json_object_end(&j);
@@ -81,7 +81,7 @@ static void ready(void *ctx, struct kap_request *rq)
 }
 
 /* The levels that the reference knows. */
-static bool known_level(struct kap_str name, enum kap_log_level *ret)
+static bool parse_log_level(struct kap_str name, enum kap_log_level *ret)
 {
     return kap_log_level_parse(name, ret) && *ret != KAP_LOG_WARN && *ret != KAP_LOG_OFF;
 }
@@ -94,14 +94,14 @@ static void set_log_level(void *ctx, struct kap_request *rq)
     enum kap_log_level level;
     if (!json_is_object(json)) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
         kap_reply_error(rq, 400, "invalid json: %s", problem.p);
     } else if (v && !json_is_string(v)) {
         kap_reply_error(
             rq, 400,
             "invalid json: json: cannot unmarshal %s into Go struct field LogLevelOptions.level of type string",
             kap_json_type(v));
-    } else if (!v || !known_level(kap_str(json_string_value(v)), &level)) {
+    } else if (!v || !parse_log_level(kap_str(json_string_value(v)), &level)) {
         kap_reply_error(rq, 400, "invalid log level");
     } else {
         kap_log_set_level(level);
@@ -114,7 +114,8 @@ static void reload_sideload(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    const enum kap_status st = api->order ? kap_cluster_input_reload_sideloads(api->order, &err) : KAP_OK;
+    const enum kap_status st = api->cluster_input ? kap_cluster_input_reload_sideloads(api->cluster_input, &err)
+                                                  : KAP_OK;
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else
@@ -130,14 +131,14 @@ struct routes {
     size_t n, cap;
 };
 
-static void note_route(void *ctx, const struct kap_route *route, const char *pattern)
+static void collect_route(void *ctx, const struct kap_route *route, const char *pattern)
 {
     struct routes *all = ctx;
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n++] = (struct pattern){ pattern, route->method };
 }
 
-static int by_pattern(const void *a, const void *b)
+static int compare_patterns(const void *a, const void *b)
 {
     const struct pattern *x = a, *y = b;
     const int order = strcmp(x->pattern, y->pattern);
@@ -148,8 +149,8 @@ static void list_routes(void *ctx, struct kap_request *rq)
 {
     struct routes all = { 0 };
     struct kap_json j;
-    kap_httpd_each_route(kap_request_server(rq), note_route, &all);
-    qsort(all.v, all.n, sizeof *all.v, by_pattern);
+    kap_httpd_each_route(kap_request_server(rq), collect_route, &all);
+    qsort(all.v, all.n, sizeof *all.v, compare_patterns);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     for (size_t i = 0; i < all.n;) {
@@ -170,15 +171,15 @@ const struct kap_route kap_routes_basic[] = {
     { "HEAD", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 },
     { "GET", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
     { "HEAD", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
-    { "GET", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
-    { "HEAD", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
-    { "GET", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
-    { "HEAD", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
-    { "GET", "//-/healthy", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY,
+    { "GET", "//health", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "HEAD", "//health", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "GET", "//ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "HEAD", "//ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "GET", "//-/healthy", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY,
       0 }, /* as Prometheus and Alertmanager have them */
-    { "HEAD", "//-/healthy", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
-    { "GET", "//-/ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
-    { "HEAD", "//-/ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "HEAD", "//-/healthy", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "GET", "//-/ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "HEAD", "//-/ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "POST", "/loglevel", set_log_level, KAP_FOR_API, 65536, NULL, "level", .audit = "level" },
     { "POST", "/sideload/reload", reload_sideload, KAP_FOR_API | KAP_ROUTE_WAITS, 65536 },
     { "GET", "/:routes", list_routes, KAP_FOR_API, 0 },

@@ -13,7 +13,7 @@
 #include <jansson.h>
 
 /* Members of the object that is open. */
-static void write_texts(struct kap_json *j, const struct kap_listed_member *m)
+static void write_member_fields(struct kap_json *j, const struct kap_listed_member *m)
 {
     const struct {
         const char *key;
@@ -35,7 +35,7 @@ static void write_texts(struct kap_json *j, const struct kap_listed_member *m)
 static void write_member(void *ctx, const struct kap_listed_member *m)
 {
     kap_json_object(ctx);
-    write_texts(ctx, m);
+    write_member_fields(ctx, m);
     kap_json_object_end(ctx);
 }
 
@@ -73,15 +73,15 @@ static void show_cluster(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-struct wanted_member {
+struct member_search {
     struct kap_request *rq;
     struct kap_str id;
     bool found;
 };
 
-static void reply_if_wanted(void *ctx, const struct kap_listed_member *m)
+static void reply_if_found(void *ctx, const struct kap_listed_member *m)
 {
-    struct wanted_member *w = ctx;
+    struct member_search *w = ctx;
     struct kap_json j;
     if (w->found || !kap_str_eq(m->id, w->id))
         return;
@@ -93,13 +93,14 @@ static void reply_if_wanted(void *ctx, const struct kap_listed_member *m)
 
 static void show_member(struct kap_request *rq, struct kap_cluster *cluster, const char *id)
 {
-    struct wanted_member w = { rq, kap_str(id), false };
-    kap_cluster_each_member(cluster, reply_if_wanted, &w);
+    struct member_search w = { rq, kap_str(id), false };
+    kap_cluster_each_member(cluster, reply_if_found, &w);
     if (!w.found)
         kap_reply(rq, 204); /* removed again meanwhile */
 }
 
-static void added(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str address, const json_t *body)
+static void add_member_at(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str address,
+                          const json_t *body)
 {
     struct kap_error err;
     kap_uuid id;
@@ -111,13 +112,13 @@ static void added(struct kap_request *rq, struct kap_cluster *cluster, struct ka
         kap_reply_failure(rq, st, &err);
 }
 
-static void add_named(struct kap_request *rq, struct kap_cluster *cluster, const json_t *body)
+static void add_member_from_body(struct kap_request *rq, struct kap_cluster *cluster, const json_t *body)
 {
     const struct kap_str address = kap_body_str(body, "rpc-address");
     if (address.n == 0)
         kap_reply_error(rq, 400, "must provide \"rpc-address\", the RPC address of the member to add (\"host:9091\")");
     else
-        added(rq, cluster, address, body);
+        add_member_at(rq, cluster, address, body);
 }
 
 static void add_member(void *ctx, struct kap_request *rq)
@@ -126,7 +127,7 @@ static void add_member(void *ctx, struct kap_request *rq)
     const struct kap_str body = kap_request_body(rq);
     json_t *json = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
     if (json_is_object(json))
-        add_named(rq, api->cluster, json);
+        add_member_from_body(rq, api->cluster, json);
     else
         kap_reply_error(rq, 400, "invalid JSON");
     json_decref(json);
@@ -145,22 +146,22 @@ static void make_join_token(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-struct report {
+struct removal_report {
     struct kap_json j;
     struct kap_str id;
 };
 
 static void begin_report(void *ctx, const struct kap_listed_member *m)
 {
-    struct report *r = ctx;
+    struct removal_report *r = ctx;
     if (kap_str_eq(m->id, r->id))
-        write_texts(&r->j, m);
+        write_member_fields(&r->j, m);
 }
 
 /* What the list had of the member is only there before it is removed. */
 static void remove_and_report(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str id)
 {
-    struct report r = { .id = id };
+    struct removal_report r = { .id = id };
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_json_init(&r.j, &text, false);
@@ -207,11 +208,11 @@ const struct kap_route kap_routes_cluster[] = {
 static void exchange_records(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    if (!kap_request_is_inner(rq) || !api->records) {
+    if (!kap_request_is_from_member(rq) || !api->records) {
         kap_reply_error(rq, 403, "only members of the cluster exchange records");
         return;
     }
-    const int status = kap_records_answer_message(api->records, kap_request_body(rq), kap_request_out(rq));
+    const int status = kap_records_handle_message(api->records, kap_request_body(rq), kap_request_out(rq));
     kap_reply_body(rq, status, "application/octet-stream");
 }
 

@@ -12,15 +12,15 @@
 
 #include <jansson.h>
 
-#define ASK_EVERY_NS (5 * KAP_S)
+#define CACHE_NS (5 * KAP_S)
 
-struct activity_known {
+struct cluster_activity {
     struct kap_arena *arena;
     struct kap_map *tasks; /* struct activity_task */
     int64_t today;         /* since the epoch */
 };
 
-static struct activity_task *task_of(struct activity_known *k, struct kap_str id)
+static struct activity_task *get_or_add_task(struct cluster_activity *k, struct kap_str id)
 {
     struct activity_task *t = kap_map_get(k->tasks, id);
     if (!t) {
@@ -32,17 +32,17 @@ static struct activity_task *task_of(struct activity_known *k, struct kap_str id
 
 /* Several members have counted the same alerts: the highest count is the most complete one. Each counts the messages
  * that it sent itself. */
-static void add_past(void *ctx, const struct kap_history_task *p)
+static void merge_history(void *ctx, const struct kap_history_task *p)
 {
-    struct activity_known *k = ctx;
-    struct activity_task *t = task_of(k, p->task);
-    t->known.last_ns = KAP_MAX(t->known.last_ns, p->last_ns);
+    struct cluster_activity *k = ctx;
+    struct activity_task *t = get_or_add_task(k, p->task);
+    t->facts.last_alert_ns = KAP_MAX(t->facts.last_alert_ns, p->last_ns);
     for (size_t i = 0; i < KAP_HISTORY_DAYS; i++)
         if (p->days[i].number > k->today - KAP_HISTORY_DAYS && p->days[i].number <= k->today)
             t->messages += p->days[i].messages;
-    if (p->alerts <= t->known.alerts)
+    if (p->alerts <= t->facts.alerts)
         return;
-    t->known.alerts = p->alerts;
+    t->facts.alerts = p->alerts;
     memcpy(t->days, p->days, sizeof t->days);
 }
 
@@ -82,12 +82,12 @@ static void write_running(void *ctx, const struct kap_task_brief *b)
     kap_json_str(j, b->id);
     for (size_t i = 0; i < KAP_COUNT(numbers); i++)
         kap_json_i64(j, numbers[i]);
-    kap_json_f64(j, a->points_a_second);
+    kap_json_f64(j, a->points_per_second);
     kap_json_cstr(j, a->failing);
     kap_json_array_end(j);
 }
 
-void activity_known_write(const struct kap_api *api, struct kap_buf *out)
+void cluster_activity_write_local(const struct kap_api *api, struct kap_buf *out)
 {
     struct kap_json j;
     kap_json_init(&j, out, false);
@@ -103,106 +103,107 @@ void activity_known_write(const struct kap_api *api, struct kap_buf *out)
     kap_json_object_end(&j);
 }
 
-static struct kap_str text_at(const json_t *list, size_t i)
+static struct kap_str get_text_at(const json_t *list, size_t i)
 {
     return kap_json_text(json_array_get(list, i));
 }
 
-static int64_t number_at(const json_t *list, size_t i)
+static int64_t get_number_at(const json_t *list, size_t i)
 {
     return json_integer_value(json_array_get(list, i));
 }
 
-static void read_past(struct activity_known *k, const json_t *list)
+static void read_past(struct cluster_activity *k, const json_t *list)
 {
     enum { HEAD = 3 };
-    struct kap_history_task p = { .task = text_at(list, 0),
-                                  .alerts = (uint64_t)number_at(list, 1),
-                                  .last_ns = number_at(list, 2) };
+    struct kap_history_task p = { .task = get_text_at(list, 0),
+                                  .alerts = (uint64_t)get_number_at(list, 1),
+                                  .last_ns = get_number_at(list, 2) };
     for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
         const json_t *d = json_array_get(list, HEAD + i);
-        p.days[i] = (struct kap_history_day){ number_at(d, 0), (uint32_t)number_at(d, 1), (uint32_t)number_at(d, 2),
-                                              (uint32_t)number_at(d, 3), (uint32_t)number_at(d, 4) };
+        p.days[i] = (struct kap_history_day){ get_number_at(d, 0), (uint32_t)get_number_at(d, 1),
+                                              (uint32_t)get_number_at(d, 2), (uint32_t)get_number_at(d, 3),
+                                              (uint32_t)get_number_at(d, 4) };
     }
-    add_past(k, &p);
+    merge_history(k, &p);
 }
 
-static void read_running(struct activity_known *k, const json_t *list)
+static void read_running(struct cluster_activity *k, const json_t *list)
 {
-    struct activity_task *t = task_of(k, text_at(list, 0));
-    const struct kap_str failing = text_at(list, 10);
-    t->known.elsewhere = true;
-    t->known.activity = (struct kap_task_activity){ .points = number_at(list, 1),
-                                                    .series = number_at(list, 2),
-                                                    .errors = number_at(list, 3),
-                                                    .bytes = number_at(list, 4),
-                                                    .cpu_ns = number_at(list, 5),
-                                                    .latest_ns = number_at(list, 6),
-                                                    .pause_ns = number_at(list, 7),
-                                                    .alert_nodes = (size_t)number_at(list, 8),
-                                                    .points_a_second = json_number_value(json_array_get(list, 9)),
+    struct activity_task *t = get_or_add_task(k, get_text_at(list, 0));
+    const struct kap_str failing = get_text_at(list, 10);
+    t->facts.runs_elsewhere = true;
+    t->facts.activity = (struct kap_task_activity){ .points = get_number_at(list, 1),
+                                                    .series = get_number_at(list, 2),
+                                                    .errors = get_number_at(list, 3),
+                                                    .bytes = get_number_at(list, 4),
+                                                    .cpu_ns = get_number_at(list, 5),
+                                                    .latest_ns = get_number_at(list, 6),
+                                                    .pause_ns = get_number_at(list, 7),
+                                                    .alert_nodes = (size_t)get_number_at(list, 8),
+                                                    .points_per_second = json_number_value(json_array_get(list, 9)),
                                                     .failing = failing.n ? kap_arena_str(k->arena, failing).p : NULL };
 }
 
 /* --- asking --- */
 
 /* Every page that is open asks: now and then is enough. */
-static void add_others(const struct kap_api *api, struct activity_known *k)
+static void merge_other_members(const struct kap_api *api, struct cluster_activity *k)
 {
     static kap_mutex lock = KAP_MUTEX("v1/activity_known");
-    static json_t *known; /* answers by member */
-    static int64_t at_ns;
+    static json_t *cache; /* answers by member */
+    static int64_t fetched_ns;
     kap_uuid members[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX);
     const int64_t now_ns = kap_clock_mono(api->clock);
     const char *member;
-    json_t *answer, *list;
+    json_t *response, *list;
     size_t i;
     kap_lock(&lock);
-    if (!known || now_ns - at_ns > ASK_EVERY_NS || json_object_size(known) != n) {
-        json_decref(known);
-        known = json_object();
+    if (!cache || now_ns - fetched_ns > CACHE_NS || json_object_size(cache) != n) {
+        json_decref(cache);
+        cache = json_object();
         KAP_AUTO_RESPONSES struct kap_member_responses all = kap_fan_out(api, NULL, KAP_STR(KAP_HTTP_BASE "/activity"),
                                                                          KAP_STR(""));
         for (i = 0; i < all.n; i++)
-            json_object_set(known, all.v[i].member, all.v[i].json ? all.v[i].json : json_null());
-        at_ns = kap_clock_mono(api->clock);
+            json_object_set(cache, all.v[i].member, all.v[i].json ? all.v[i].json : json_null());
+        fetched_ns = kap_clock_mono(api->clock);
     }
-    json_object_foreach(known, member, answer)
+    json_object_foreach(cache, member, response)
     {
-        json_array_foreach(json_object_get(answer, "past"), i, list) read_past(k, list);
-        json_array_foreach(json_object_get(answer, "runs"), i, list) read_running(k, list);
+        json_array_foreach(json_object_get(response, "past"), i, list) read_past(k, list);
+        json_array_foreach(json_object_get(response, "runs"), i, list) read_running(k, list);
     }
     kap_unlock(&lock);
 }
 
-struct activity_known *activity_known_new(const struct kap_api *api, bool is_inner)
+struct cluster_activity *cluster_activity_new(const struct kap_api *api, bool is_inner)
 {
-    struct activity_known *k = KAP_NEW(struct activity_known);
+    struct cluster_activity *k = KAP_NEW(struct cluster_activity);
     k->arena = kap_arena_new();
     k->tasks = kap_map_new();
     k->today = kap_clock_wall(api->clock) / (24 * KAP_HOUR);
-    kap_history_each_task(api->history, add_past, k);
+    kap_history_each_task(api->history, merge_history, k);
     if (!is_inner)
-        add_others(api, k);
+        merge_other_members(api, k);
     return k;
 }
 
-void activity_known_free(struct activity_known *k)
+void cluster_activity_free(struct cluster_activity *k)
 {
     kap_map_free(k->tasks);
     kap_arena_free(k->arena);
     kap_free(k);
 }
 
-const struct activity_task *activity_known_of(const struct activity_known *k, struct kap_str task)
+const struct activity_task *cluster_activity_find_task(const struct cluster_activity *k, struct kap_str task)
 {
     return kap_map_get(k->tasks, task);
 }
 
-const struct kap_task_cluster_facts *activity_known_find(void *known, struct kap_str task)
+const struct kap_task_cluster_facts *cluster_activity_get_facts(void *known, struct kap_str task)
 {
     static const struct kap_task_cluster_facts nothing;
-    const struct activity_task *t = activity_known_of(known, task);
-    return t ? &t->known : &nothing;
+    const struct activity_task *t = cluster_activity_find_task(known, task);
+    return t ? &t->facts : &nothing;
 }

@@ -7,22 +7,22 @@
 #include "api/v1/api.h"
 #include "tasks/activity.h"
 
-struct activity_known;
+struct cluster_activity;
 
 struct activity_task {
-    struct kap_task_cluster_facts known;
+    struct kap_task_cluster_facts facts;
     struct kap_history_day days[KAP_HISTORY_DAYS];
     uint32_t messages; /* to people, in the last seven days */
 };
 
-struct activity_known *activity_known_new(const struct kap_api *api, bool is_inner);
-void activity_known_free(struct activity_known *k);
+struct cluster_activity *cluster_activity_new(const struct kap_api *api, bool is_inner);
+void cluster_activity_free(struct cluster_activity *k);
 /* NULL: nothing is known of it. */
-const struct activity_task *activity_known_of(const struct activity_known *k, struct kap_str task);
-/* For kap_task_view.known; never NULL. */
-const struct kap_task_cluster_facts *activity_known_find(void *known, struct kap_str task);
+const struct activity_task *cluster_activity_find_task(const struct cluster_activity *k, struct kap_str task);
+/* For kap_task_view.find_cluster_facts; never NULL. */
+const struct kap_task_cluster_facts *cluster_activity_get_facts(void *known, struct kap_str task);
 
 /* What this member answers to others. */
-void activity_known_write(const struct kap_api *api, struct kap_buf *out);
+void cluster_activity_write_local(const struct kap_api *api, struct kap_buf *out);
 
 #endif

@@ -41,13 +41,13 @@ struct listing {
     struct addresses addresses;
     const char *key; /* "topic", "task" */
     const char *list_key;
-    size_t (*members)(struct kap_cluster *c, struct kap_str name, kap_uuid *ret, size_t max);
+    size_t (*list_members)(struct kap_cluster *c, struct kap_str name, kap_uuid *ret, size_t max);
 };
 
-static void write_members(struct listing *l, struct kap_str name)
+static void write_entry(struct listing *l, struct kap_str name)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
-    const size_t n = l->members(l->cluster, name, ids, KAP_MEMBERS_MAX);
+    const size_t n = l->list_members(l->cluster, name, ids, KAP_MEMBERS_MAX);
     kap_json_object(l->j);
     kap_json_member_str(l->j, l->key, name);
     kap_json_key(l->j, l->list_key);
@@ -66,8 +66,8 @@ static void write_members(struct listing *l, struct kap_str name)
     kap_json_object_end(l->j);
 }
 
-static void begin(struct listing *l, struct kap_request *rq, const struct kap_api *api, struct kap_json *j,
-                  const char *list)
+static void begin_listing(struct listing *l, struct kap_request *rq, const struct kap_api *api, struct kap_json *j,
+                          const char *list)
 {
     l->cluster = api->cluster;
     l->j = j;
@@ -79,7 +79,7 @@ static void begin(struct listing *l, struct kap_request *rq, const struct kap_ap
     kap_json_array(j);
 }
 
-static void end(struct kap_request *rq, struct kap_json *j)
+static void end_listing(struct kap_request *rq, struct kap_json *j)
 {
     kap_json_array_end(j);
     kap_json_object_end(j);
@@ -88,63 +88,63 @@ static void end(struct kap_request *rq, struct kap_json *j)
 
 static void write_topic(void *ctx, const struct kap_topic_stats *st)
 {
-    write_members(ctx, st->topic);
+    write_entry(ctx, st->topic);
 }
 
 static void show_topics(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    struct listing l = { .key = "topic", .list_key = "owners", .members = kap_cluster_list_topic_members };
+    struct listing l = { .key = "topic", .list_key = "owners", .list_members = kap_cluster_list_topic_members };
     const struct kap_str one = kap_request_query(rq, "topic");
-    begin(&l, rq, api, &j, "topics");
+    begin_listing(&l, rq, api, &j, "topics");
     if (one.n)
-        write_members(&l, one); /* also a topic without events */
+        write_entry(&l, one); /* also a topic without events */
     else
         kap_topics_each_stats(api->topics, write_topic, &l);
-    end(rq, &j);
+    end_listing(rq, &j);
 }
 
 static void write_task(void *ctx, const struct kap_task_input *in)
 {
-    write_members(ctx, in->id);
+    write_entry(ctx, in->id);
 }
 
 static void show_tasks(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_json j;
-    struct listing l = { .key = "task", .list_key = "members", .members = kap_cluster_list_task_members };
+    struct listing l = { .key = "task", .list_key = "members", .list_members = kap_cluster_list_task_members };
     KAP_AUTO_FREE char *one = kap_strndup(kap_request_query(rq, "task").p, kap_request_query(rq, "task").n);
     if (one[0] && !kap_task_exists(api->tasks, kap_str(one))) {
         kap_reply_error(rq, 404, "no task exists");
         return;
     }
-    begin(&l, rq, api, &j, "tasks");
+    begin_listing(&l, rq, api, &j, "tasks");
     if (one[0])
-        write_members(&l, kap_str(one));
+        write_entry(&l, kap_str(one));
     else
         kap_tasks_each_enabled(api->tasks, write_task, &l);
-    end(rq, &j);
+    end_listing(rq, &j);
 }
 
 /* --- status --- */
 
 /* Of all figures, how much waits to be delivered. */
-struct pending {
-    bool here;
+struct pending_count {
+    bool is_in_alerts;
     int64_t events;
 };
 
 static void stat_begin(void *ctx, const char *name, const char *const *tags)
 {
     (void)tags;
-    ((struct pending *)ctx)->here = strcmp(name, "kapacitor_alerts") == 0;
+    ((struct pending_count *)ctx)->is_in_alerts = strcmp(name, "kapacitor_alerts") == 0;
 }
 static void stat_value(void *ctx, const char *name, int64_t v)
 {
-    struct pending *p = ctx;
-    if (p->here && strcmp(name, "pending") == 0)
+    struct pending_count *p = ctx;
+    if (p->is_in_alerts && strcmp(name, "pending") == 0)
         p->events = v;
 }
 static void stat_end(void *ctx)
@@ -165,10 +165,10 @@ static void show_status(void *ctx, struct kap_request *rq)
 {
     static const struct kap_stats_form form = { stat_begin, stat_value, stat_end };
     const struct kap_api *api = ctx;
-    struct pending pending = { false, 0 };
+    struct pending_count pending = { false, 0 };
     struct kap_json j;
     json_t *problems = kap_problems_gather(api, rq);
-    if (kap_request_is_inner(rq)) {
+    if (kap_request_is_from_member(rq)) {
         kap_reply_tree(rq, problems);
         json_decref(problems);
         return;

@@ -24,7 +24,7 @@ static struct target read_target(const struct kap_request *rq)
 }
 
 /* False: answered. */
-static bool is_enabled(const struct kap_api *api, struct kap_request *rq)
+static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_config_override *o = kap_config_section(api->config, "config-override");
     if (!o->enabled)
@@ -32,8 +32,8 @@ static bool is_enabled(const struct kap_api *api, struct kap_request *rq)
     return o->enabled;
 }
 
-static void show_element(struct kap_json *j, const struct kap_config *c, const char *section, size_t element,
-                         struct kap_str name)
+static void write_element(struct kap_json *j, const struct kap_config *c, const char *section, size_t element,
+                          struct kap_str name)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     KAP_AUTO_BUF struct kap_buf options = { 0 };
@@ -53,7 +53,7 @@ static void show_element(struct kap_json *j, const struct kap_config *c, const c
     kap_json_object_end(j);
 }
 
-static void show_section(struct kap_json *j, const struct kap_config *c, const char *section)
+static void write_section(struct kap_json *j, const struct kap_config *c, const char *section)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     struct kap_str name;
@@ -64,37 +64,37 @@ static void show_section(struct kap_json *j, const struct kap_config *c, const c
     kap_json_key(j, "elements");
     kap_json_array(j);
     for (size_t i = 0; kap_config_element_name(c, section, i, &name, &element); i++)
-        show_element(j, c, section, element, name);
+        write_element(j, c, section, element, name);
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
 
 /* A list of elements that is empty is no section, as in the reference. */
-static bool is_section(const struct kap_config *c, const struct kap_section *def)
+static bool has_elements(const struct kap_config *c, const struct kap_section *def)
 {
     struct kap_str name;
     size_t element;
     return kap_config_element_name(c, def->name, 0, &name, &element);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_sections(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_config *c = kap_overrides_config(api->overrides);
     const struct kap_section *def;
     struct kap_json j;
-    if (!is_enabled(api, rq))
+    if (!check_enabled(api, rq))
         return;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/config");
     kap_json_key(&j, "sections");
     kap_json_object(&j);
-    for (size_t i = 0; (def = kap_config_overridable(c, i)) != NULL; i++) {
-        if (!is_section(c, def))
+    for (size_t i = 0; (def = kap_config_overridable_at(c, i)) != NULL; i++) {
+        if (!has_elements(c, def))
             continue;
         kap_json_key(&j, def->name);
-        show_section(&j, c, def->name);
+        write_section(&j, c, def->name);
     }
     kap_json_object_end(&j);
     kap_json_object_end(&j);
@@ -104,20 +104,20 @@ static void list(void *ctx, struct kap_request *rq)
 static const struct kap_section *find_section(const struct kap_config *c, struct kap_str name)
 {
     const struct kap_section *def;
-    for (size_t i = 0; (def = kap_config_overridable(c, i)) != NULL; i++) {
-        if (kap_str_is(name, def->name) && is_section(c, def))
+    for (size_t i = 0; (def = kap_config_overridable_at(c, i)) != NULL; i++) {
+        if (kap_str_is(name, def->name) && has_elements(c, def))
             return def;
     }
     return NULL;
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_config(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_config *c = kap_overrides_config(api->overrides);
     const struct target t = read_target(rq);
     struct kap_json j;
-    if (!is_enabled(api, rq))
+    if (!check_enabled(api, rq))
         return;
     if (t.section.n == 0) {
         kap_reply_error(rq, 400, "section not specified, do you have an extra trailing '/'?");
@@ -130,7 +130,7 @@ static void show(void *ctx, struct kap_request *rq)
     }
     if (!t.has_element) {
         kap_reply_json(rq, &j);
-        show_section(&j, c, def->name);
+        write_section(&j, c, def->name);
         kap_reply_body(rq, 200, NULL);
         return;
     }
@@ -140,25 +140,25 @@ static void show(void *ctx, struct kap_request *rq)
         if (!kap_str_eq(name, t.element))
             continue;
         kap_reply_json(rq, &j);
-        show_element(&j, c, def->name, element, name);
+        write_element(&j, c, def->name, element, name);
         kap_reply_body(rq, 200, NULL);
         return;
     }
     kap_reply_error(rq, 404, "unknown section/element: %s/%.*s", def->name, KAP_STR_ARG(t.element));
 }
 
-static void update(void *ctx, struct kap_request *rq)
+static void update_config(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct target t = read_target(rq);
     const struct kap_str body = kap_request_body(rq);
     struct kap_error err;
-    if (!is_enabled(api, rq))
+    if (!check_enabled(api, rq))
         return;
     json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, NULL);
     if (json == NULL) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
         kap_reply_error(rq, 400, "failed to decode JSON:%s", problem.p);
         return;
     }
@@ -174,9 +174,9 @@ static void update(void *ctx, struct kap_request *rq)
 #define UPDATE_MEMBERS "set delete add remove"
 
 const struct kap_route kap_routes_config[] = {
-    { "GET", "/config", list, KAP_FOR_CONFIG, 0 },
-    { "GET", "/config/", show, KAP_FOR_CONFIG, 0 },
-    { "POST", "/config", update, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
-    { "POST", "/config/", update, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
+    { "GET", "/config", list_sections, KAP_FOR_CONFIG, 0 },
+    { "GET", "/config/", show_config, KAP_FOR_CONFIG, 0 },
+    { "POST", "/config", update_config, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
+    { "POST", "/config/", update_config, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
     { 0 },
 };

@@ -73,7 +73,7 @@ static void show_data(void *ctx, struct kap_request *rq)
     } else {
         kap_json_key(&j, "measurements");
         kap_json_array(&j);
-        kap_engine_ingress(api->engine, write_measurement, &j);
+        kap_engine_each_ingress(api->engine, write_measurement, &j);
         kap_json_array_end(&j);
     }
     if (st != KAP_OK) {

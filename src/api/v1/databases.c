@@ -18,33 +18,33 @@ static void write_database(void *ctx, struct kap_str database, struct kap_databa
     kap_json_object_end(j);
 }
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_databases(void *ctx, struct kap_request *rq)
 {
-    struct kap_cluster_input *order = ((const struct kap_api *)ctx)->order;
+    struct kap_cluster_input *cluster_input = ((const struct kap_api *)ctx)->cluster_input;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/databases");
     kap_json_key(&j, "databases");
     kap_json_array(&j);
-    kap_cluster_input_each_database(order, write_database, &j);
+    kap_cluster_input_each_database(cluster_input, write_database, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
 }
 
-static void set(const struct kap_api *api, struct kap_request *rq, struct kap_str name, const bool *forwards,
-                const enum kap_equal_points *equal_points)
+static void store_settings(const struct kap_api *api, struct kap_request *rq, struct kap_str name, const bool *forwards,
+                           const enum kap_equal_points *equal_points)
 {
     struct kap_error err;
-    const enum kap_status st = kap_cluster_input_set_database(api->order, name, forwards, equal_points, &err);
+    const enum kap_status st = kap_cluster_input_set_database(api->cluster_input, name, forwards, equal_points, &err);
     if (st == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_failure(rq, st, &err);
 }
 
-static void change(void *ctx, struct kap_request *rq)
+static void update_database(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
@@ -61,22 +61,23 @@ static void change(void *ctx, struct kap_request *rq)
     else if ((forward || !equal_points) && !json_is_boolean(forward))
         kap_reply_error(rq, 400, "must provide \"forward\", true or false");
     else
-        set(ctx, rq, kap_str(json_string_value(name)), forward ? &forwards : NULL, equal_points ? &rule : NULL);
+        store_settings(ctx, rq, kap_str(json_string_value(name)), forward ? &forwards : NULL,
+                       equal_points ? &rule : NULL);
     json_decref(json);
 }
 
-static void drop(void *ctx, struct kap_request *rq)
+static void disable_forwarding(void *ctx, struct kap_request *rq)
 {
     if (kap_request_tail(rq).n == 0)
         kap_reply_error(rq, 400, "must specify database on path");
     else
-        set(ctx, rq, kap_request_tail(rq), &(bool){ false }, NULL);
+        store_settings(ctx, rq, kap_request_tail(rq), &(bool){ false }, NULL);
 }
 
 const struct kap_route kap_routes_databases[] = {
-    { "GET", "/cluster/databases", list, KAP_FOR_API, 0 },
-    { "POST", "/cluster/databases", change, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
+    { "GET", "/cluster/databases", list_databases, KAP_FOR_API, 0 },
+    { "POST", "/cluster/databases", update_database, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
       "name forward equal-points" },
-    { "DELETE", "/cluster/databases/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/cluster/databases/", disable_forwarding, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

@@ -16,7 +16,7 @@ static void list_letters(void *ctx, struct kap_request *rq)
     kap_alerts_write_dead_letters(api->alerts, &j);
     kap_json_object_end(&j);
     json_t *all = kap_json_tree_done(&j);
-    kap_merged_list_whole(api, rq, "dead-letters", all);
+    kap_merged_list_append_all(api, rq, "dead-letters", all);
     kap_reply_tree(rq, all);
     json_decref(all);
 }
@@ -36,8 +36,8 @@ static bool read_id(struct kap_request *rq, const char *suffix, uint64_t *ret)
     return false;
 }
 
-static void answer(const struct kap_api *api, struct kap_request *rq, enum kap_status status,
-                   const struct kap_error *err)
+static void respond_or_forward(const struct kap_api *api, struct kap_request *rq, enum kap_status status,
+                               const struct kap_error *err)
 {
     if (status == KAP_ENOTFOUND && kap_proxy_to_any(api, rq))
         return; /* it is another member's */
@@ -53,7 +53,7 @@ static void replay_letter(void *ctx, struct kap_request *rq)
     struct kap_error err;
     uint64_t id;
     if (read_id(rq, "/replay", &id))
-        answer(api, rq, kap_alerts_replay_dead_letter(api->alerts, id, &err), &err);
+        respond_or_forward(api, rq, kap_alerts_replay_dead_letter(api->alerts, id, &err), &err);
 }
 
 static void delete_letter(void *ctx, struct kap_request *rq)
@@ -62,7 +62,7 @@ static void delete_letter(void *ctx, struct kap_request *rq)
     struct kap_error err;
     uint64_t id;
     if (read_id(rq, "", &id))
-        answer(api, rq, kap_alerts_drop_dead_letter(api->alerts, id, &err), &err);
+        respond_or_forward(api, rq, kap_alerts_drop_dead_letter(api->alerts, id, &err), &err);
 }
 
 const struct kap_route kap_routes_dead_letters[] = {

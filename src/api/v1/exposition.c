@@ -6,18 +6,18 @@
 #include "base/number.h"
 #include "base/text.h"
 
-struct family {         /* a metric */
-    char *name, *shown; /* as it was given: without "kapacitor_"; whole */
-    bool plain;         /* without labels */
+struct family {               /* a metric */
+    char *name, *output_name; /* as it was given: without "kapacitor_"; whole */
+    bool is_plain;            /* without labels */
     bool is_counter;
-    bool in_seconds;  /* given in nanoseconds */
-    size_t n, bytes;  /* its samples; of all their labels and values */
-    uint32_t uses;    /* the first one of it; 0: none */
-    size_t odd, nodd; /* more samples */
+    bool converts_to_seconds; /* given in nanoseconds */
+    size_t n, bytes;          /* its samples; of all their labels and values */
+    uint32_t first_source;    /* the first one of it; 0: none */
+    size_t odd, nodd;         /* more samples */
 };
 
-struct figure {
-    bool real;
+struct sample_value {
+    bool is_real;
     union {
         int64_t i;
         double f;
@@ -29,54 +29,55 @@ struct figure {
  *
  * Labels are in two texts, without those that the server has itself. The last two are mostly those of the statistic in front: of the
  * same task. What is before them comes again with other tasks: {kind="alert",node="alert2", */
-struct text {
-    size_t at;
+struct label_text {
+    size_t offset;
     uint32_t n;
     uint32_t next; /* the first labels that came after these ones the last time */
 };
 
 struct row {
     uint32_t first, last; /* texts */
-    uint32_t figures;     /* where they begin */
+    uint32_t first_value; /* where they begin */
     uint32_t next;        /* row of the same columns */
 };
 
 struct column {
     char *name; /* of the figure; of the statistic, before the first one */
-    bool real;
-    uint32_t family, place; /* of the figure in its row */
-    uint32_t before, after, beside;
-    uint32_t rows, last_row; /* that end here */
+    bool is_real;
+    uint32_t family, value_index; /* of the figure in its row */
+    uint32_t parent, first_child, next_sibling;
+    uint32_t first_row, last_row; /* that end here */
 };
 
-struct use { /* rows that end in a column have a sample of a family */
+struct sample_source { /* rows that end in a column have a sample of a family */
     uint32_t column, next;
-    uint32_t place : 31, real : 1; /* of the figure */
+    uint32_t value_index : 31, is_real : 1; /* of the figure */
 };
 
 /* Labels whose bytes were no UTF-8 may look like others now. All that have U+FFFD stand apart, and equal ones are added up. */
-struct odd {
+struct odd_sample {
     uint32_t family;
     struct row row;
-    struct figure v;
+    struct sample_value v;
 };
 
-enum { OWN_LABELS = 3, LAST_LABELS = 2, PART_BYTES = 65536 };
+enum { SERVER_LABELS = 3, LAST_LABELS = 2, PART_BYTES = 65536 };
 
 struct kap_exposition {
     bool renamed;
-    struct kap_buf own; /* c="d"} : the last labels of all statistics are the same, and the larger part of the text */
+    struct kap_buf
+        server_labels; /* c="d"} : the last labels of all statistics are the same, and the larger part of the text */
     struct kap_buf labels;
-    struct text *texts;      /* [0] is empty */
-    struct kap_map *by_text; /* number of first labels */
-    int64_t *figures;        /* real ones bit by bit */
+    struct label_text *texts; /* [0] is empty */
+    struct kap_map *by_text;  /* number of first labels */
+    int64_t *values;          /* real ones bit by bit */
     struct row *rows;
     struct column *columns; /* [0] is before all */
-    struct use *uses;
+    struct sample_source *sources;
     struct family *families;
-    uint32_t ntexts, cap_texts, nfigures, cap_figures, nrows, cap_rows, ncolumns, cap_columns, nuses, cap_uses,
+    uint32_t ntexts, cap_texts, nvalues, cap_values, nrows, cap_rows, ncolumns, cap_columns, nsources, cap_sources,
         nfamilies, cap_families;
-    struct odd *odd;
+    struct odd_sample *odd;
     size_t nodd, cap_odd;
     struct kap_map *by_name; /* number of the family, from 1 */
     /* the present statistic */
@@ -85,7 +86,7 @@ struct kap_exposition {
     bool is_odd;
     /* what has been read */
     struct kap_buf part;
-    uint32_t family, use, next_row;
+    uint32_t family, source, next_row;
     bool has_head; /* the family */
     size_t next_odd;
 };
@@ -101,7 +102,7 @@ struct kap_exposition *kap_exposition_new(bool renamed)
     KAP_GROW(x->columns, x->cap_columns, 1);
     x->columns[x->ncolumns++] = (struct column){ 0 };
     KAP_GROW(x->texts, x->cap_texts, 1);
-    x->texts[x->ntexts++] = (struct text){ 0 };
+    x->texts[x->ntexts++] = (struct label_text){ 0 };
     kap_buf_adds(&x->labels, "");
     return x;
 }
@@ -110,32 +111,32 @@ void kap_exposition_free(struct kap_exposition *x)
 {
     for (uint32_t i = 0; i < x->nfamilies; i++) {
         kap_free(x->families[i].name);
-        kap_free(x->families[i].shown);
+        kap_free(x->families[i].output_name);
     }
     for (uint32_t i = 0; i < x->ncolumns; i++)
         kap_free(x->columns[i].name);
     kap_free(x->texts);
-    kap_free(x->figures);
+    kap_free(x->values);
     kap_free(x->rows);
     kap_free(x->columns);
-    kap_free(x->uses);
+    kap_free(x->sources);
     kap_free(x->families);
     kap_free(x->odd);
     kap_map_free(x->by_name);
     kap_map_free(x->by_text);
     kap_buf_done(&x->labels);
-    kap_buf_done(&x->own);
+    kap_buf_done(&x->server_labels);
     kap_buf_done(&x->part);
     kap_free(x);
 }
 
-static bool is_usual(char c)
+static bool is_safe_char(char c)
 {
     return c >= ' ' && c != '"' && c != '\\' && c != 127;
 }
 
 /* With what Prometheus' text wants to be escaped, or cannot take. */
-static void add_unusual(struct kap_exposition *x, struct kap_buf *out, const char *value)
+static void add_escaped(struct kap_exposition *x, struct kap_buf *out, const char *value)
 {
     static const char replaced[] = "\xef\xbf\xbd";
     KAP_AUTO_BUF struct kap_buf valid = { 0 }; /* one that is not UTF-8 would cost Prometheus the whole answer */
@@ -152,22 +153,22 @@ static void add_unusual(struct kap_exposition *x, struct kap_buf *out, const cha
 
 static void add_label(struct kap_exposition *x, struct kap_buf *out, const char *name, const char *value)
 {
-    char *const room = kap_buf_reserve(out, strlen(name) + strlen(value) + strlen("=\"\","));
-    char *to = stpcpy(stpcpy(room, name), "=\"");
-    while (is_usual(*value))
+    char *const start = kap_buf_reserve(out, strlen(name) + strlen(value) + strlen("=\"\","));
+    char *to = stpcpy(stpcpy(start, name), "=\"");
+    while (is_safe_char(*value))
         *to++ = *value++;
-    out->n += (size_t)(to - room);
+    out->n += (size_t)(to - start);
     if (*value)
-        add_unusual(x, out, value);
+        add_escaped(x, out, value);
     kap_buf_addn(out, "\",", 2);
 }
 
 /* Whether the text is that of these labels; false also where they have unusual bytes. */
-static bool is_text_of(const char *text, const char *end, const char *const *labels, size_t n)
+static bool text_matches_labels(const char *text, const char *end, const char *const *labels, size_t n)
 {
     for (size_t i = 0; i < 2 * n; i++) {
         const char *s = labels[i];
-        while (*s == *text && is_usual(*s))
+        while (*s == *text && is_safe_char(*s))
             s++, text++;
         if (*s || strncmp(text, i % 2 ? "\"," : "=\"", 2) != 0)
             return false;
@@ -177,10 +178,10 @@ static bool is_text_of(const char *text, const char *end, const char *const *lab
 }
 
 /* Appends the text of these labels, which are no text yet. */
-static struct kap_str write_labels(struct kap_exposition *x, const char *before, const char *const *labels, size_t n)
+static struct kap_str write_labels(struct kap_exposition *x, const char *prefix, const char *const *labels, size_t n)
 {
     const size_t at = x->labels.n;
-    kap_buf_adds(&x->labels, before);
+    kap_buf_adds(&x->labels, prefix);
     for (size_t i = 0; i < n; i++)
         add_label(x, &x->labels, labels[2 * i], labels[2 * i + 1]);
     return kap_strn(x->labels.p + at, x->labels.n - at);
@@ -189,21 +190,22 @@ static struct kap_str write_labels(struct kap_exposition *x, const char *before,
 static uint32_t add_text(struct kap_exposition *x, struct kap_str written)
 {
     KAP_GROW(x->texts, x->cap_texts, x->ntexts + 1);
-    x->texts[x->ntexts] = (struct text){ .at = x->labels.n - written.n, .n = (uint32_t)written.n };
+    x->texts[x->ntexts] = (struct label_text){ .offset = x->labels.n - written.n, .n = (uint32_t)written.n };
     return x->ntexts++;
 }
 
-static struct kap_str text_of(const struct kap_exposition *x, uint32_t text)
+static struct kap_str get_text(const struct kap_exposition *x, uint32_t text)
 {
-    return kap_strn(x->labels.p + x->texts[text].at, x->texts[text].n);
+    return kap_strn(x->labels.p + x->texts[text].offset, x->texts[text].n);
 }
 
-static uint32_t first_labels(struct kap_exposition *x, const char *const *labels, size_t n)
+static uint32_t intern_first_labels(struct kap_exposition *x, const char *const *labels, size_t n)
 {
-    const uint32_t guess = x->texts[x->row.first].next;
-    const struct kap_str like = text_of(x, guess);
-    if (guess && is_text_of(like.p + strlen("{"), like.p + like.n, labels, n))
-        return guess;
+    const uint32_t predicted = x->texts[x->row.first].next;
+    const struct kap_str predicted_text = get_text(x, predicted);
+    if (predicted &&
+        text_matches_labels(predicted_text.p + strlen("{"), predicted_text.p + predicted_text.n, labels, n))
+        return predicted;
     const struct kap_str written = write_labels(x, "{", labels, n);
     uint32_t number = (uint32_t)(uintptr_t)kap_map_get(x->by_text, written);
     if (number) {
@@ -216,16 +218,16 @@ static uint32_t first_labels(struct kap_exposition *x, const char *const *labels
     return number;
 }
 
-static uint32_t last_labels(struct kap_exposition *x, const char *const *labels, size_t n)
+static uint32_t intern_last_labels(struct kap_exposition *x, const char *const *labels, size_t n)
 {
-    const struct kap_str like = text_of(x, x->row.last);
-    if (is_text_of(like.p, like.p + like.n, labels, n))
+    const struct kap_str previous = get_text(x, x->row.last);
+    if (text_matches_labels(previous.p, previous.p + previous.n, labels, n))
         return x->row.last;
     return add_text(x, write_labels(x, "", labels, n));
 }
 
 /* STATISTIC_NAME; without a statistic it is a plain one. */
-static uint32_t family_of(struct kap_exposition *x, const char *statistic, const char *name, bool is_counter)
+static uint32_t get_or_add_family(struct kap_exposition *x, const char *statistic, const char *name, bool is_counter)
 {
     const bool plain = *statistic == '\0';
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
@@ -237,10 +239,10 @@ static uint32_t family_of(struct kap_exposition *x, const char *statistic, const
     KAP_GROW(x->families, x->cap_families, x->nfamilies + 1);
     x->families[x->nfamilies] = (struct family){
         .name = kap_strndup(key.p, key.n),
-        .shown = kap_metric_name(key, plain, is_counter, x->renamed),
+        .output_name = kap_metric_name(key, plain, is_counter, x->renamed),
         .is_counter = is_counter,
-        .plain = plain,
-        .in_seconds = x->renamed && !plain && kap_str_has_suffix(key, KAP_STR("_ns")),
+        .is_plain = plain,
+        .converts_to_seconds = x->renamed && !plain && kap_str_has_suffix(key, KAP_STR("_ns")),
     };
     kap_map_put(x->by_name, key, (void *)(uintptr_t)(x->nfamilies + 1));
     return x->nfamilies++;
@@ -248,38 +250,40 @@ static uint32_t family_of(struct kap_exposition *x, const char *statistic, const
 
 static uint32_t add_column(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
-    const uint32_t before = x->column;
-    struct column c = { .name = kap_strdup(name), .real = real, .before = before, .beside = x->columns[before].after };
-    if (before) {
-        uint32_t statistic = before;
-        while (x->columns[statistic].before)
-            statistic = x->columns[statistic].before;
-        c.place = before == statistic ? 0 : x->columns[before].place + 1;
-        c.family = family_of(x, x->columns[statistic].name, name, is_counter);
+    const uint32_t parent = x->column;
+    struct column c = {
+        .name = kap_strdup(name), .is_real = real, .parent = parent, .next_sibling = x->columns[parent].first_child
+    };
+    if (parent) {
+        uint32_t statistic = parent;
+        while (x->columns[statistic].parent)
+            statistic = x->columns[statistic].parent;
+        c.value_index = parent == statistic ? 0 : x->columns[parent].value_index + 1;
+        c.family = get_or_add_family(x, x->columns[statistic].name, name, is_counter);
     }
     KAP_GROW(x->columns, x->cap_columns, x->ncolumns + 1);
     x->columns[x->ncolumns] = c;
-    x->columns[before].after = x->ncolumns;
+    x->columns[parent].first_child = x->ncolumns;
     return x->ncolumns++;
 }
 
 /* Continues with the next column of this name. */
-static void step(struct kap_exposition *x, const char *name, bool real, bool is_counter)
+static void enter_column(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
-    uint32_t i = x->columns[x->column].after;
-    while (i && (x->columns[i].real != real || strcmp(x->columns[i].name, name) != 0))
-        i = x->columns[i].beside;
+    uint32_t i = x->columns[x->column].first_child;
+    while (i && (x->columns[i].is_real != real || strcmp(x->columns[i].name, name) != 0))
+        i = x->columns[i].next_sibling;
     x->column = i ? i : add_column(x, name, real, is_counter);
 }
 
 static void end_row(struct kap_exposition *x)
 {
     struct column *c = &x->columns[x->column];
-    if (x->nfigures == x->row.figures)
+    if (x->nvalues == x->row.first_value)
         return;
     KAP_GROW(x->rows, x->cap_rows, x->nrows + 1);
     x->rows[x->nrows++] = x->row;
-    *(c->last_row ? &x->rows[c->last_row - 1].next : &c->rows) = x->nrows;
+    *(c->last_row ? &x->rows[c->last_row - 1].next : &c->first_row) = x->nrows;
     c->last_row = x->nrows;
 }
 
@@ -288,11 +292,11 @@ static void begin_row(struct kap_exposition *x, const char *statistic, const cha
     const size_t nlast = KAP_MIN(n, (size_t)LAST_LABELS);
     end_row(x);
     x->is_odd = false;
-    x->row.first = first_labels(x, labels, n - nlast);
-    x->row.last = last_labels(x, labels + 2 * (n - nlast), nlast);
-    x->row.figures = x->nfigures;
+    x->row.first = intern_first_labels(x, labels, n - nlast);
+    x->row.last = intern_last_labels(x, labels + 2 * (n - nlast), nlast);
+    x->row.first_value = x->nvalues;
     x->column = 0;
-    step(x, statistic, false, false);
+    enter_column(x, statistic, false, false);
 }
 
 void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const char *const *labels)
@@ -300,87 +304,87 @@ void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const
     size_t n = 0;
     while (labels[2 * n])
         n++;
-    const size_t before_own = n > OWN_LABELS ? n - OWN_LABELS : 0;
-    const bool has_own = x->own.n > 0;
-    for (size_t i = before_own; i < n && !has_own; i++)
-        add_label(x, &x->own, labels[2 * i], labels[2 * i + 1]);
-    begin_row(x, strncmp(statistic, "kapacitor_", 10) == 0 ? statistic + 10 : statistic, labels, before_own);
+    const size_t nrow_labels = n > SERVER_LABELS ? n - SERVER_LABELS : 0;
+    const bool has_server_labels = x->server_labels.n > 0;
+    for (size_t i = nrow_labels; i < n && !has_server_labels; i++)
+        add_label(x, &x->server_labels, labels[2 * i], labels[2 * i + 1]);
+    begin_row(x, strncmp(statistic, "kapacitor_", 10) == 0 ? statistic + 10 : statistic, labels, nrow_labels);
 }
 
-static void add_value(struct kap_buf *out, const struct family *f, struct figure v)
+static void format_value(struct kap_buf *out, const struct family *f, struct sample_value v)
 {
-    if (f->in_seconds)
-        kap_number_json(out, (v.real ? v.f : (double)v.i) / 1e9);
-    else if (v.real)
+    if (f->converts_to_seconds)
+        kap_number_json(out, (v.is_real ? v.f : (double)v.i) / 1e9);
+    else if (v.is_real)
         kap_number_json(out, v.f);
     else
         kap_number_i64(out, v.i);
 }
 
-static size_t label_bytes(const struct kap_exposition *x, const struct family *f, const struct row *r)
+static size_t count_label_bytes(const struct kap_exposition *x, const struct family *f, const struct row *r)
 {
-    return f->plain ? 0 : x->texts[r->first].n + x->texts[r->last].n;
+    return f->is_plain ? 0 : x->texts[r->first].n + x->texts[r->last].n;
 }
 
 /* Of the value as text. Most are 0, an integer or a real number. */
-static size_t length_of(struct kap_exposition *x, const struct family *f, struct figure v)
+static size_t measure_value(struct kap_exposition *x, const struct family *f, struct sample_value v)
 {
     if (v.i == 0)
         return 1;
     kap_buf_reset(&x->part);
-    add_value(&x->part, f, v);
+    format_value(&x->part, f, v);
     return x->part.n;
 }
 
-static void add_figure(struct kap_exposition *x, const char *name, bool is_counter, struct figure v)
+static void collect_value(struct kap_exposition *x, const char *name, bool is_counter, struct sample_value v)
 {
-    step(x, name, v.real, is_counter);
+    enter_column(x, name, v.is_real, is_counter);
     const uint32_t family = x->columns[x->column].family;
     if (x->is_odd) {
         KAP_GROW(x->odd, x->cap_odd, x->nodd + 1);
-        x->odd[x->nodd++] = (struct odd){ family, x->row, v };
+        x->odd[x->nodd++] = (struct odd_sample){ family, x->row, v };
         return;
     }
     struct family *f = &x->families[family];
-    KAP_GROW(x->figures, x->cap_figures, x->nfigures + 1);
-    x->figures[x->nfigures++] = v.i;
+    KAP_GROW(x->values, x->cap_values, x->nvalues + 1);
+    x->values[x->nvalues++] = v.i;
     f->n++;
-    f->bytes += label_bytes(x, f, &x->row) + length_of(x, f, v);
+    f->bytes += count_label_bytes(x, f, &x->row) + measure_value(x, f, v);
 }
 
-void kap_exposition_int(struct kap_exposition *x, const char *name, int64_t v)
+void kap_exposition_add_int(struct kap_exposition *x, const char *name, int64_t v)
 {
-    add_figure(x, name, false, (struct figure){ .i = v });
+    collect_value(x, name, false, (struct sample_value){ .i = v });
 }
 
-void kap_exposition_counter(struct kap_exposition *x, const char *name, int64_t v)
+void kap_exposition_add_counter(struct kap_exposition *x, const char *name, int64_t v)
 {
-    add_figure(x, name, true, (struct figure){ .i = v });
+    collect_value(x, name, true, (struct sample_value){ .i = v });
 }
 
-void kap_exposition_real(struct kap_exposition *x, const char *name, double v)
+void kap_exposition_add_real(struct kap_exposition *x, const char *name, double v)
 {
-    add_figure(x, name, false, (struct figure){ .real = true, .f = v });
+    collect_value(x, name, false, (struct sample_value){ .is_real = true, .f = v });
 }
 
-void kap_exposition_plain(struct kap_exposition *x, const char *metric, double v)
+void kap_exposition_add_plain(struct kap_exposition *x, const char *metric, double v)
 {
     static const char *const no_labels[] = { NULL };
     begin_row(x, "", no_labels, 0);
-    add_figure(x, metric, kap_str_has_suffix(kap_str(metric), KAP_STR("_total")),
-               (struct figure){ .real = true, .f = v });
+    collect_value(x, metric, kap_str_has_suffix(kap_str(metric), KAP_STR("_total")),
+                  (struct sample_value){ .is_real = true, .f = v });
 }
 
 /* --- the end --- */
 
-static int by_family_and_labels(const void *a, const void *b, void *ctx)
+static int compare_odd_samples(const void *a, const void *b, void *ctx)
 {
-    const struct odd *s = a, *t = b;
+    const struct odd_sample *s = a, *t = b;
     if (s->family != t->family)
         return s->family < t->family ? -1 : 1;
     if (s->row.first != t->row.first)
         return s->row.first < t->row.first ? -1 : 1;
-    return kap_str_cmp(text_of(ctx, s->row.last), text_of(ctx, t->row.last));
+    return kap_str_cmp(get_text(ctx, s->row.last), get_text(ctx, t->row.last));
 }
 
 /* A metric has one sample for each set of labels. */
@@ -388,14 +392,14 @@ static void add_up_odd(struct kap_exposition *x)
 {
     size_t n = 0;
     if (x->nodd)
-        qsort_r(x->odd, x->nodd, sizeof *x->odd, by_family_and_labels, x);
+        qsort_r(x->odd, x->nodd, sizeof *x->odd, compare_odd_samples, x);
     for (size_t i = 0; i < x->nodd; i++) {
-        const struct odd *o = &x->odd[i];
-        struct odd *sum = n ? &x->odd[n - 1] : NULL;
-        if (!sum || by_family_and_labels(sum, o, x) != 0)
+        const struct odd_sample *o = &x->odd[i];
+        struct odd_sample *sum = n ? &x->odd[n - 1] : NULL;
+        if (!sum || compare_odd_samples(sum, o, x) != 0)
             x->odd[n++] = *o;
-        else if (sum->v.real)
-            sum->v.f += o->v.real ? o->v.f : (double)o->v.i;
+        else if (sum->v.is_real)
+            sum->v.f += o->v.is_real ? o->v.f : (double)o->v.i;
         else
             sum->v.i += o->v.i;
     }
@@ -404,19 +408,20 @@ static void add_up_odd(struct kap_exposition *x)
         struct family *f = &x->families[x->odd[i].family];
         f->odd = i;
         f->nodd++;
-        f->bytes += label_bytes(x, f, &x->odd[i].row) + length_of(x, f, x->odd[i].v);
+        f->bytes += count_label_bytes(x, f, &x->odd[i].row) + measure_value(x, f, x->odd[i].v);
     }
 }
 
 /* Records for each family where its samples are. */
-static void find_uses(struct kap_exposition *x)
+static void find_sample_sources(struct kap_exposition *x)
 {
     for (uint32_t last = x->ncolumns - 1; last > 0; last--) {
-        for (uint32_t i = last; x->columns[last].rows && x->columns[i].before; i = x->columns[i].before) {
+        for (uint32_t i = last; x->columns[last].first_row && x->columns[i].parent; i = x->columns[i].parent) {
             struct family *f = &x->families[x->columns[i].family];
-            KAP_GROW(x->uses, x->cap_uses, x->nuses + 1);
-            x->uses[x->nuses++] = (struct use){ last, f->uses, x->columns[i].place, x->columns[i].real };
-            f->uses = x->nuses;
+            KAP_GROW(x->sources, x->cap_sources, x->nsources + 1);
+            x->sources[x->nsources++] = (struct sample_source){ last, f->first_source, x->columns[i].value_index,
+                                                                x->columns[i].is_real };
+            f->first_source = x->nsources;
         }
     }
 }
@@ -425,27 +430,28 @@ static void find_uses(struct kap_exposition *x)
 static void add_former_names(struct kap_exposition *x)
 {
     for (uint32_t i = 0, n = x->nfamilies; x->renamed && i < n; i++) {
-        char *former = kap_metric_former_name(x->families[i].shown);
+        char *former = kap_metric_former_name(x->families[i].output_name);
         if (!former)
             continue;
         KAP_GROW(x->families, x->cap_families, x->nfamilies + 1);
         struct family *f = &x->families[x->nfamilies++];
         *f = x->families[i];
         f->name = kap_strdup(f->name);
-        f->shown = former;
+        f->output_name = former;
     }
 }
 
-static int by_shown_name(const void *a, const void *b)
+static int compare_output_names(const void *a, const void *b)
 {
     const struct family *f = a, *g = b;
-    return strcmp(f->shown, g->shown);
+    return strcmp(f->output_name, g->output_name);
 }
 
 static void add_head(const struct family *f, struct kap_buf *out)
 {
     const char *type = f->is_counter ? "counter" : "gauge";
-    kap_buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", f->shown, kap_metric_help(f->shown), f->shown, type);
+    kap_buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", f->output_name, kap_metric_help(f->output_name), f->output_name,
+                 type);
 }
 
 static void begin_family(struct kap_exposition *x)
@@ -453,8 +459,8 @@ static void begin_family(struct kap_exposition *x)
     if (x->family == x->nfamilies)
         return;
     const struct family *f = &x->families[x->family];
-    x->use = f->uses;
-    x->next_row = f->uses ? x->columns[x->uses[f->uses - 1].column].rows : 0;
+    x->source = f->first_source;
+    x->next_row = f->first_source ? x->columns[x->sources[f->first_source - 1].column].first_row : 0;
     x->next_odd = f->odd;
 }
 
@@ -463,17 +469,17 @@ size_t kap_exposition_end(struct kap_exposition *x)
     size_t bytes = 0;
     end_row(x);
     add_up_odd(x);
-    find_uses(x);
-    if (x->own.n)
-        x->own.p[x->own.n - 1] = '}';
+    find_sample_sources(x);
+    if (x->server_labels.n)
+        x->server_labels.p[x->server_labels.n - 1] = '}';
     add_former_names(x);
-    qsort(x->families, x->nfamilies, sizeof *x->families, by_shown_name);
+    qsort(x->families, x->nfamilies, sizeof *x->families, compare_output_names);
     for (uint32_t i = 0; i < x->nfamilies; i++) {
         const struct family *f = &x->families[i];
         kap_buf_reset(&x->part);
         add_head(f, &x->part);
         bytes += x->part.n + f->bytes +
-                 (f->n + f->nodd) * (strlen(f->shown) + (f->plain ? 0 : x->own.n) + strlen(" \n"));
+                 (f->n + f->nodd) * (strlen(f->output_name) + (f->is_plain ? 0 : x->server_labels.n) + strlen(" \n"));
     }
     begin_family(x);
     return bytes;
@@ -481,16 +487,16 @@ size_t kap_exposition_end(struct kap_exposition *x)
 
 /* --- reading --- */
 
-static void add_sample(struct kap_exposition *x, const struct family *f, const struct row *r, struct figure v)
+static void add_sample(struct kap_exposition *x, const struct family *f, const struct row *r, struct sample_value v)
 {
-    const struct kap_str shown = kap_str(f->shown), first = text_of(x, r->first), last = text_of(x, r->last);
-    const size_t n = shown.n + (f->plain ? 0 : first.n + last.n + x->own.n) + strlen(" ");
+    const struct kap_str name = kap_str(f->output_name), first = get_text(x, r->first), last = get_text(x, r->last);
+    const size_t n = name.n + (f->is_plain ? 0 : first.n + last.n + x->server_labels.n) + strlen(" ");
     char *to = kap_buf_reserve(&x->part, n);
-    to = mempcpy(to, shown.p, shown.n);
-    if (!f->plain) {
+    to = mempcpy(to, name.p, name.n);
+    if (!f->is_plain) {
         to = mempcpy(to, first.p, first.n);
         to = mempcpy(to, last.p, last.n);
-        to = mempcpy(to, x->own.p, x->own.n);
+        to = mempcpy(to, x->server_labels.p, x->server_labels.n);
     }
     *to = ' ';
     x->part.n += n;
@@ -498,24 +504,25 @@ static void add_sample(struct kap_exposition *x, const struct family *f, const s
         kap_buf_addn(&x->part, "0\n", 2);
         return;
     }
-    add_value(&x->part, f, v);
+    format_value(&x->part, f, v);
     kap_buf_addc(&x->part, '\n');
 }
 
 /* The samples of a family that are due, until the part is full. False: there are no more. */
 static bool add_samples(struct kap_exposition *x, const struct family *f)
 {
-    while (x->use) {
-        const struct use *u = &x->uses[x->use - 1];
-        const bool real = u->real;
+    while (x->source) {
+        const struct sample_source *u = &x->sources[x->source - 1];
+        const bool real = u->is_real;
         for (; x->next_row && x->part.n < PART_BYTES; x->next_row = x->rows[x->next_row - 1].next) {
             const struct row *r = &x->rows[x->next_row - 1];
-            add_sample(x, f, r, (struct figure){ .real = real, .i = x->figures[r->figures + u->place] });
+            add_sample(x, f, r,
+                       (struct sample_value){ .is_real = real, .i = x->values[r->first_value + u->value_index] });
         }
         if (x->next_row)
             return true;
-        x->use = u->next;
-        x->next_row = x->use ? x->columns[x->uses[x->use - 1].column].rows : 0;
+        x->source = u->next;
+        x->next_row = x->source ? x->columns[x->sources[x->source - 1].column].first_row : 0;
     }
     for (; x->next_odd < f->odd + f->nodd; x->next_odd++) {
         if (x->part.n >= PART_BYTES)

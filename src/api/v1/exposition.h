@@ -16,11 +16,11 @@ void kap_exposition_free(struct kap_exposition *x);
  * the server's own: the same ones in all calls. */
 void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const char *const *labels);
 /* Of the metric kapacitor_STATISTIC_NAME: a counter, and two gauges. */
-void kap_exposition_counter(struct kap_exposition *x, const char *name, int64_t v);
-void kap_exposition_int(struct kap_exposition *x, const char *name, int64_t v);
-void kap_exposition_real(struct kap_exposition *x, const char *name, double v);
+void kap_exposition_add_counter(struct kap_exposition *x, const char *name, int64_t v);
+void kap_exposition_add_int(struct kap_exposition *x, const char *name, int64_t v);
+void kap_exposition_add_real(struct kap_exposition *x, const char *name, double v);
 /* A metric with this whole name, without labels. It is a counter if the name ends with _total. */
-void kap_exposition_plain(struct kap_exposition *x, const char *metric, double v);
+void kap_exposition_add_plain(struct kap_exposition *x, const char *metric, double v);
 
 /* That was all. Returns how long the text is: with thousands of tasks tens of megabytes, which is why it is read in parts. */
 size_t kap_exposition_end(struct kap_exposition *x);

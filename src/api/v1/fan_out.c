@@ -3,12 +3,12 @@
 #include "api/v1/peer_call.h"
 #include "api/v1/proxy_rpc.h"
 
-static struct kap_member_responses ask(const struct kap_api *api, const struct kap_request *rq,
-                                       struct kap_peer_call call)
+static struct kap_member_responses call_members(const struct kap_api *api, const struct kap_request *rq,
+                                                struct kap_peer_call call)
 {
     struct kap_member_responses all = { 0 };
-    if (api->proxy && !(rq && kap_request_is_inner(rq)))
-        kap_proxy_ask_members(api->proxy, &call, &all);
+    if (api->proxy && !(rq && kap_request_is_from_member(rq)))
+        kap_proxy_call_all_members(api->proxy, &call, &all);
     for (size_t i = 0; i < all.n; i++)
         if (all.v[i].status == 200 && all.v[i].body.n)
             all.v[i].json = json_loadb(all.v[i].body.p, all.v[i].body.n, 0, NULL);
@@ -18,14 +18,14 @@ static struct kap_member_responses ask(const struct kap_api *api, const struct k
 struct kap_member_responses kap_fan_out(const struct kap_api *api, const struct kap_request *rq, struct kap_str target,
                                         struct kap_str body)
 {
-    return ask(api, rq, (struct kap_peer_call){ kap_str(body.n ? "POST" : "GET"), target, body });
+    return call_members(api, rq, (struct kap_peer_call){ kap_str(body.n ? "POST" : "GET"), target, body });
 }
 
 struct kap_member_responses kap_repeat_on_all(const struct kap_api *api, struct kap_request *rq)
 {
-    return ask(api, rq,
-               (struct kap_peer_call){ kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
-                                       kap_request_body(rq) });
+    return call_members(api, rq,
+                        (struct kap_peer_call){ kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
+                                                kap_request_body(rq) });
 }
 
 void kap_member_responses_done(struct kap_member_responses *all)

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-#define MAX_WAITING_BYTES (1 << 20) /* lines that a slow client misses are counted and said */
+#define MAX_BUFFERED_BYTES (1 << 20) /* lines that a slow client misses are counted and said */
 
 struct filter {
     struct kap_str name, value;
@@ -19,19 +19,19 @@ struct filter {
 struct session {
     struct kap_request *rq;
     int handle;
-    bool json;
+    bool is_json;
     bool sees_audit; /* the audit is for admins */
     bool has_level, and_above;
     enum kap_log_level level;
     struct filter *filters; /* in the request's arena */
     size_t nfilters;
     kap_mutex lock; /* of what follows */
-    struct kap_buf waiting;
+    struct kap_buf output;
     size_t sent; /* of waiting */
-    uint64_t missed;
+    uint64_t ndropped;
 };
 
-static bool kv_is(const struct kap_kv *kv, struct kap_str value)
+static bool has_value(const struct kap_kv *kv, struct kap_str value)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     switch (kv->kind) {
@@ -50,14 +50,14 @@ static bool has_field(const struct filter *f, const char *service, const char *m
     if (kap_str_is(f->name, "msg"))
         return kap_str_is(f->value, msg);
     for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++) {
-        if (kap_str_is(f->name, kv->key) && kv_is(kv, f->value))
+        if (kap_str_is(f->name, kv->key) && has_value(kv, f->value))
             return true;
     }
     return false;
 }
 
-static bool wanted(const struct session *s, enum kap_log_level level, const char *service, const char *msg,
-                   const struct kap_kv *kvs)
+static bool is_line_selected(const struct session *s, enum kap_log_level level, const char *service, const char *msg,
+                             const struct kap_kv *kvs)
 {
     if (!s->sees_audit && strcmp(service, "audit") == 0)
         return false;
@@ -70,7 +70,7 @@ static bool wanted(const struct session *s, enum kap_log_level level, const char
     return true;
 }
 
-static void json_kv(struct kap_json *j, const char *key, const struct kap_kv *kv)
+static void write_json_field(struct kap_json *j, const char *key, const struct kap_kv *kv)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_json_key(j, key);
@@ -88,7 +88,7 @@ static void json_kv(struct kap_json *j, const char *key, const struct kap_kv *kv
 }
 
 /* The name of the object that a value stands in: "tag" for tag_host. NULL: the line itself. */
-static const char *group_of(const struct kap_kv *kv)
+static const char *find_group(const struct kap_kv *kv)
 {
     static const char *const groups[] = { "tag", "field" };
     for (size_t i = 0; kv->kind != KAP_KV_END && i < KAP_COUNT(groups); i++) {
@@ -100,11 +100,11 @@ static const char *group_of(const struct kap_kv *kv)
 }
 
 /* Values of one group follow each other. */
-static void json_kvs(struct kap_json *j, const struct kap_kv *kv)
+static void write_json_fields(struct kap_json *j, const struct kap_kv *kv)
 {
     const char *open = NULL;
     for (; kv && kv->kind != KAP_KV_END; kv++) {
-        const char *group = group_of(kv);
+        const char *group = find_group(kv);
         if (open && open != group)
             kap_json_object_end(j);
         if (group && open != group) {
@@ -112,14 +112,14 @@ static void json_kvs(struct kap_json *j, const struct kap_kv *kv)
             kap_json_object(j);
         }
         open = group;
-        json_kv(j, group ? kv->key + strlen(group) + 1 : kv->key, kv);
+        write_json_field(j, group ? kv->key + strlen(group) + 1 : kv->key, kv);
     }
     if (open)
         kap_json_object_end(j);
 }
 
-static void json_line(struct kap_buf *out, enum kap_log_level level, int64_t time_ns, const char *service,
-                      const char *msg, const struct kap_kv *kvs)
+static void write_json_line(struct kap_buf *out, enum kap_log_level level, int64_t time_ns, const char *service,
+                            const char *msg, const struct kap_kv *kvs)
 {
     static const char *const levels[] = { "debug", "info", "warn", "error", "off" };
     KAP_AUTO_BUF struct kap_buf time = { 0 };
@@ -131,7 +131,7 @@ static void json_line(struct kap_buf *out, enum kap_log_level level, int64_t tim
     kap_json_member_cstr(&j, "lvl", levels[level]);
     kap_json_member_cstr(&j, "msg", msg);
     kap_json_member_cstr(&j, "service", service);
-    json_kvs(&j, kvs);
+    write_json_fields(&j, kvs);
     kap_json_object_end(&j);
     kap_buf_addc(out, '\n');
 }
@@ -141,15 +141,15 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
                     const struct kap_kv *kvs, struct kap_str line)
 {
     struct session *s = ctx;
-    if (!wanted(s, level, service, msg, kvs))
+    if (!is_line_selected(s, level, service, msg, kvs))
         return;
     kap_lock(&s->lock);
-    if (s->waiting.n - s->sent > MAX_WAITING_BYTES)
-        s->missed++;
-    else if (s->json)
-        json_line(&s->waiting, level, time_ns, service, msg, kvs);
+    if (s->output.n - s->sent > MAX_BUFFERED_BYTES)
+        s->ndropped++;
+    else if (s->is_json)
+        write_json_line(&s->output, level, time_ns, service, msg, kvs);
     else
-        kap_buf_add(&s->waiting, line);
+        kap_buf_add(&s->output, line);
     kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
@@ -158,17 +158,17 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct session *s = ctx;
     kap_lock(&s->lock);
-    const size_t n = KAP_MIN(s->waiting.n - s->sent, max);
+    const size_t n = KAP_MIN(s->output.n - s->sent, max);
     if (n > 0)
-        memcpy(buf, s->waiting.p + s->sent, n);
+        memcpy(buf, s->output.p + s->sent, n);
     s->sent += n;
-    if (s->sent == s->waiting.n) {
-        kap_buf_reset(&s->waiting);
+    if (s->sent == s->output.n) {
+        kap_buf_reset(&s->output);
         s->sent = 0;
-        if (s->missed > 0 && !s->json)
-            kap_buf_addf(&s->waiting, "lvl=warn msg=\"lines left out, the client is too slow\" count=%llu\n",
-                         (unsigned long long)s->missed);
-        s->missed = 0;
+        if (s->ndropped > 0 && !s->is_json)
+            kap_buf_addf(&s->output, "lvl=warn msg=\"lines left out, the client is too slow\" count=%llu\n",
+                         (unsigned long long)s->ndropped);
+        s->ndropped = 0;
     }
     kap_unlock(&s->lock);
     return (int64_t)n;
@@ -178,7 +178,7 @@ static void close_session(void *ctx)
 {
     struct session *s = ctx;
     kap_log_unsubscribe(s->handle); /* waits for a line that is being given */
-    kap_buf_done(&s->waiting);
+    kap_buf_done(&s->output);
     kap_mutex_destroy(&s->lock);
 }
 
@@ -211,7 +211,7 @@ static bool read_filters(struct session *s, struct kap_request *rq)
     return true;
 }
 
-static size_t count_query(const struct kap_request *rq)
+static size_t count_parameters(const struct kap_request *rq)
 {
     struct kap_str name, value;
     size_t n = 0;
@@ -220,7 +220,7 @@ static size_t count_query(const struct kap_request *rq)
     return n;
 }
 
-static void follow(void *ctx, struct kap_request *rq)
+static void follow_log(void *ctx, struct kap_request *rq)
 {
     const char *accept = kap_request_header(rq, "Accept");
     const struct kap_str task = kap_request_query(rq, "task");
@@ -229,8 +229,8 @@ static void follow(void *ctx, struct kap_request *rq)
     struct session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct session);
     s->rq = rq;
     s->sees_audit = kap_request_is_admin(rq);
-    s->json = accept && strstr(accept, "application/json");
-    s->filters = KAP_ARENA_ARRAY(kap_request_arena(rq), struct filter, count_query(rq) + 1);
+    s->is_json = accept && strstr(accept, "application/json");
+    s->filters = KAP_ARENA_ARRAY(kap_request_arena(rq), struct filter, count_parameters(rq) + 1);
     if (!read_filters(s, rq))
         return;
     kap_mutex_init(&s->lock, "v1/logs");
@@ -240,7 +240,7 @@ static void follow(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 503, "too many clients follow the log");
         return;
     }
-    const char *type = s->json ? "application/json" : "application/logfmt";
+    const char *type = s->is_json ? "application/json" : "application/logfmt";
     kap_reply_stream(
         rq, 200,
         &(struct kap_stream){
@@ -248,6 +248,6 @@ static void follow(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_logs[] = {
-    { "GET", "/logs", follow, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, "*" },
+    { "GET", "/logs", follow_log, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, "*" },
     { 0 },
 };

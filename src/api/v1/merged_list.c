@@ -9,16 +9,16 @@
 #include "cluster/membership/peers.h"
 
 /* Another member asks for the first offset + limit entries. */
-bool kap_merged_list_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_merged_list *g)
+bool kap_merged_list_read_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_merged_list *g)
 {
-    const size_t most = limits.most_limit + (kap_request_is_inner(rq) ? limits.most_offset : 0);
-    g->limit = limits.usual_limit;
-    return kap_query_page(rq, limits.most_offset, most, &g->offset, &g->limit);
+    const size_t max_limit = limits.max_limit + (kap_request_is_from_member(rq) ? limits.max_offset : 0);
+    g->limit = limits.default_limit;
+    return kap_query_page(rq, limits.max_offset, max_limit, &g->offset, &g->limit);
 }
 
-void kap_merged_list_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q)
+void kap_merged_list_cover_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q)
 {
-    q->with_absent = !kap_request_is_inner(rq);
+    q->with_absent = !kap_request_is_from_member(rq);
     if (!q->with_absent)
         return;
     q->present = kap_arena_alloc(kap_request_arena(rq), KAP_MEMBERS_MAX * sizeof *q->present);
@@ -43,32 +43,32 @@ static void write_target(const struct kap_request *rq, size_t n, struct kap_buf 
 
 /* --- members without an answer --- */
 
-static void add_missing(json_t *answer, struct kap_str member, const char *why)
+static void add_missing(json_t *response, struct kap_str member, const char *why)
 {
-    json_t *missing = json_object_get(answer, "missing"), *entry = json_object();
+    json_t *missing = json_object_get(response, "missing"), *entry = json_object();
     if (!missing) {
         missing = json_array();
-        json_object_set_new(answer, "missing", missing);
+        json_object_set_new(response, "missing", missing);
     }
     json_object_set_new(entry, "member", json_stringn(member.p, member.n));
     json_object_set_new(entry, "error", json_string(why));
     json_array_append_new(missing, entry);
 }
 
-struct absent {
-    json_t *answer;
+struct absent_search {
+    json_t *response;
     kap_uuid self;
-    const struct kap_member_responses *asked;
+    const struct kap_member_responses *called;
 };
 
-static void note_absent(void *ctx, const struct kap_listed_member *m)
+static void add_if_absent(void *ctx, const struct kap_listed_member *m)
 {
-    const struct absent *a = ctx;
-    for (size_t i = 0; i < a->asked->n; i++)
-        if (kap_str_is(m->id, a->asked->v[i].member))
+    const struct absent_search *a = ctx;
+    for (size_t i = 0; i < a->called->n; i++)
+        if (kap_str_is(m->id, a->called->v[i].member))
             return;
     if (!kap_str_is(m->id, a->self))
-        add_missing(a->answer, m->id, "the member is down");
+        add_missing(a->response, m->id, "the member is down");
 }
 
 /* --- putting lists together --- */
@@ -79,41 +79,41 @@ struct entry {
     size_t i; /* equal times stay in the order in which they came */
 };
 
-static int newest_first(const void *x, const void *y)
+static int compare_newest_first(const void *x, const void *y)
 {
     const struct entry *a = x, *b = y;
     const int c = (a->time_ns < b->time_ns) - (a->time_ns > b->time_ns);
     return c ? c : (a->i > b->i) - (a->i < b->i);
 }
 
-static bool is_same(const struct kap_merged_list *g, const json_t *a, const json_t *b)
+static bool is_same_entry(const struct kap_merged_list *g, const json_t *a, const json_t *b)
 {
-    for (const char *const *key = g->same; *key; key++)
+    for (const char *const *key = g->identity_keys; *key; key++)
         if (!json_equal(json_object_get(a, *key), json_object_get(b, *key)))
             return false;
     return true;
 }
 
 /* The page that was asked for, out of all lists. */
-static json_t *page_of(const struct kap_merged_list *g, json_t *all, size_t *ret_n)
+static json_t *make_page(const struct kap_merged_list *g, json_t *all, size_t *ret_n)
 {
     const size_t n = json_array_size(all);
     KAP_AUTO_FREE struct entry *v = KAP_ARRAY(struct entry, n + 1);
     json_t *page = json_array();
     for (size_t i = 0; i < n; i++) {
         json_t *entry = json_array_get(all, i);
-        const char *time = json_string_value(json_object_get(entry, g->time));
+        const char *time = json_string_value(json_object_get(entry, g->time_key));
         v[i] = (struct entry){ .v = entry, .i = i };
         if (!time || kap_time_parse_rfc3339(kap_str(time), &v[i].time_ns, NULL) != KAP_OK)
             v[i].time_ns = INT64_MAX; /* what has not ended comes first */
     }
-    qsort(v, n, sizeof *v, newest_first);
+    qsort(v, n, sizeof *v, compare_newest_first);
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
-        bool known = false;
-        for (size_t k = kept; g->same && k-- > 0 && v[k].time_ns == v[i].time_ns && !known;)
-            known = is_same(g, v[k].v, v[i].v);
-        if (!known)
+        bool is_duplicate = false;
+        for (size_t k = kept; g->identity_keys && k-- > 0 && v[k].time_ns == v[i].time_ns && !is_duplicate;)
+            is_duplicate = is_same_entry(g, v[k].v, v[i].v);
+        if (!is_duplicate)
             v[kept++] = v[i];
     }
     for (size_t i = g->offset; i < kept && i < g->offset + g->limit; i++)
@@ -123,62 +123,63 @@ static json_t *page_of(const struct kap_merged_list *g, json_t *all, size_t *ret
 }
 
 /* What each has of its own adds up; of what all have the longest list counts. */
-static void add_answer(const struct kap_merged_list *g, struct kap_member_response *from, json_t *answer,
-                       json_int_t *total)
+static void merge_response(const struct kap_merged_list *g, struct kap_member_response *from, json_t *response,
+                           json_int_t *total)
 {
-    json_t *list = json_object_get(from->json, g->list);
+    json_t *list = json_object_get(from->json, g->list_key);
     const json_int_t n = json_integer_value(json_object_get(from->json, "total"));
     if (json_is_array(list)) {
-        json_array_extend(json_object_get(answer, g->list), list);
-        *total = g->same ? KAP_MAX(*total, n) : *total + n;
+        json_array_extend(json_object_get(response, g->list_key), list);
+        *total = g->identity_keys ? KAP_MAX(*total, n) : *total + n;
     } else if (from->status != 404 || !g->may_be_unknown) {
         json_t *body = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
         const char *why = json_string_value(json_object_get(body, "error"));
         if (from->status)
             (void)kap_fail(&from->err, KAP_EIO, "it has answered with status %d: %s", from->status,
                            why ? why : "no list");
-        add_missing(answer, kap_str(from->member), from->err.msg);
+        add_missing(response, kap_str(from->member), from->err.msg);
         json_decref(body);
     }
 }
 
-static void add_answers(const struct kap_api *api, const struct kap_request *rq, const struct kap_merged_list *g,
-                        const struct kap_member_responses *others, json_t *answer, json_int_t *total)
+static void merge_responses(const struct kap_api *api, const struct kap_request *rq, const struct kap_merged_list *g,
+                            const struct kap_member_responses *others, json_t *response, json_int_t *total)
 {
     kap_uuid cluster = "";
-    struct absent absent = { .answer = answer, .asked = others };
-    if (kap_request_is_inner(rq))
+    struct absent_search absent = { .response = response, .called = others };
+    if (kap_request_is_from_member(rq))
         return;
     for (size_t i = 0; i < others->n; i++)
-        add_answer(g, &others->v[i], answer, total);
+        merge_response(g, &others->v[i], response, total);
     kap_cluster_get_ids(api->cluster, cluster, absent.self);
-    kap_cluster_each_member(api->cluster, note_absent, &absent);
+    kap_cluster_each_member(api->cluster, add_if_absent, &absent);
 }
 
-void kap_merged_list_whole(const struct kap_api *api, struct kap_request *rq, const char *list, json_t *answer)
+void kap_merged_list_append_all(const struct kap_api *api, struct kap_request *rq, const char *list, json_t *response)
 {
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_repeat_on_all(api, rq);
     json_int_t total = 0;
-    add_answers(api, rq, &(struct kap_merged_list){ .list = list }, &others, answer, &total);
+    merge_responses(api, rq, &(struct kap_merged_list){ .list_key = list }, &others, response, &total);
 }
 
-void kap_merged_list(const struct kap_api *api, struct kap_request *rq, const struct kap_merged_list *g, json_t *answer)
+void kap_merged_list_merge_page(const struct kap_api *api, struct kap_request *rq, const struct kap_merged_list *g,
+                                json_t *response)
 {
-    json_t *all = json_incref(json_object_get(answer, g->list));
-    json_int_t total = json_integer_value(json_object_get(answer, "total"));
+    json_t *all = json_incref(json_object_get(response, g->list_key));
+    json_int_t total = json_integer_value(json_object_get(response, "total"));
     KAP_AUTO_BUF struct kap_buf target = { 0 };
     write_target(rq, g->offset + g->limit, &target);
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(api, rq, kap_buf_str(&target), KAP_STR(""));
-    add_answers(api, rq, g, &others, answer, &total);
+    merge_responses(api, rq, g, &others, response, &total);
     size_t found;
-    json_object_set_new(answer, g->list, page_of(g, all, &found));
-    json_object_set_new(answer, "total", json_integer(KAP_MAX(total, g->same ? (json_int_t)found : 0)));
+    json_object_set_new(response, g->list_key, make_page(g, all, &found));
+    json_object_set_new(response, "total", json_integer(KAP_MAX(total, g->identity_keys ? (json_int_t)found : 0)));
     json_decref(all);
 }
 
-void kap_reply_tree(struct kap_request *rq, const json_t *answer)
+void kap_reply_tree(struct kap_request *rq, const json_t *response)
 {
-    char *text = json_dumps(answer, JSON_COMPACT);
+    char *text = json_dumps(response, JSON_COMPACT);
     kap_buf_adds(kap_request_out(rq), text ? text : "{}");
     free(text);
     kap_reply_body(rq, 200, NULL);

@@ -8,64 +8,64 @@
 #include "base/mem.h"
 #include "tasks/task.h"
 
-static void begin(void *ctx, const char *name, const char *const *tags)
+static void on_stat_begin(void *ctx, const char *name, const char *const *tags)
 {
     kap_exposition_begin(ctx, name, tags);
 }
 
-static void value(void *ctx, const char *name, int64_t v)
+static void on_stat_value(void *ctx, const char *name, int64_t v)
 {
-    kap_exposition_int(ctx, name, v);
+    kap_exposition_add_int(ctx, name, v);
 }
 
-static void counter(void *ctx, const char *name, int64_t v)
+static void on_stat_counter(void *ctx, const char *name, int64_t v)
 {
-    kap_exposition_counter(ctx, name, v);
+    kap_exposition_add_counter(ctx, name, v);
 }
 
-static void real_value(void *ctx, const char *name, double v)
+static void on_stat_real(void *ctx, const char *name, double v)
 {
-    kap_exposition_real(ctx, name, v);
+    kap_exposition_add_real(ctx, name, v);
 }
 
-static void end(void *ctx)
+static void on_stat_end(void *ctx)
 {
 }
 
 /* Under the names that Prometheus' own clients use. */
-static void add_process(struct kap_exposition *x)
+static void add_process_metrics(struct kap_exposition *x)
 {
     struct kap_process_stats p;
-    kap_process_stats(&p);
-    kap_exposition_plain(x, "process_cpu_seconds_total", p.cpu_s);
-    kap_exposition_plain(x, "process_resident_memory_bytes", (double)p.resident_bytes);
-    kap_exposition_plain(x, "process_virtual_memory_bytes", (double)p.virtual_bytes);
-    kap_exposition_plain(x, "process_open_fds", (double)p.open_files);
-    kap_exposition_plain(x, "process_max_fds", (double)p.most_files);
-    kap_exposition_plain(x, "process_start_time_seconds", p.start_time_s);
+    kap_process_read_stats(&p);
+    kap_exposition_add_plain(x, "process_cpu_seconds_total", p.cpu_s);
+    kap_exposition_add_plain(x, "process_resident_memory_bytes", (double)p.resident_bytes);
+    kap_exposition_add_plain(x, "process_virtual_memory_bytes", (double)p.virtual_bytes);
+    kap_exposition_add_plain(x, "process_open_fds", (double)p.open_files);
+    kap_exposition_add_plain(x, "process_max_fds", (double)p.max_files);
+    kap_exposition_add_plain(x, "process_start_time_seconds", p.start_time_s);
 }
 
-static void add_server(struct kap_exposition *x, const struct kap_api *api)
+static void add_server_metrics(struct kap_exposition *x, const struct kap_api *api)
 {
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
-    kap_exposition_plain(x, "kapacitor_tasks", (double)counts.tasks);
-    kap_exposition_plain(x, "kapacitor_tasks_enabled", (double)counts.enabled);
-    kap_exposition_plain(x, "kapacitor_tasks_executing", (double)counts.executing);
-    kap_exposition_plain(x, "kapacitor_subscriptions", (double)kap_api_subscription_count(api));
-    kap_exposition_plain(x, "kapacitor_uptime", kap_api_uptime_s(api));
-    kap_exposition_plain(x, "kapacitor_log_lines_dropped_total", (double)kap_log_count_dropped());
+    kap_exposition_add_plain(x, "kapacitor_tasks", (double)counts.tasks);
+    kap_exposition_add_plain(x, "kapacitor_tasks_enabled", (double)counts.enabled);
+    kap_exposition_add_plain(x, "kapacitor_tasks_executing", (double)counts.executing);
+    kap_exposition_add_plain(x, "kapacitor_subscriptions", (double)kap_api_subscription_count(api));
+    kap_exposition_add_plain(x, "kapacitor_uptime", kap_api_uptime_s(api));
+    kap_exposition_add_plain(x, "kapacitor_log_lines_dropped_total", (double)kap_log_count_dropped());
 }
 
 #define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
-struct answer { /* that is being sent */
+struct metrics_stream { /* that is being sent */
     struct kap_exposition *x;
     struct kap_str rest; /* of the latest part */
 };
 
 static int64_t read_text(void *ctx, uint64_t offset, char *buf, size_t size)
 {
-    struct answer *a = ctx;
+    struct metrics_stream *a = ctx;
     size_t done = 0;
     while (done < size) {
         if (a->rest.n == 0)
@@ -80,15 +80,15 @@ static int64_t read_text(void *ctx, uint64_t offset, char *buf, size_t size)
     return done ? (int64_t)done : -1;
 }
 
-static void answer_done(void *ctx)
+static void free_stream(void *ctx)
 {
-    struct answer *a = ctx;
+    struct metrics_stream *a = ctx;
     kap_exposition_free(a->x);
     kap_free(a);
 }
 
 /* Prometheus takes it packed, which is a fortieth of the bytes. */
-static void reply_packed(struct kap_request *rq, struct kap_exposition *x)
+static void reply_compressed(struct kap_request *rq, struct kap_exposition *x)
 {
     struct kap_packer *packer = kap_packer_new(kap_request_out(rq));
     for (struct kap_str part; (part = kap_exposition_next(x)).n > 0;)
@@ -101,24 +101,25 @@ static void reply_packed(struct kap_request *rq, struct kap_exposition *x)
 
 static void show_metrics(void *ctx, struct kap_request *rq)
 {
-    static const struct kap_stats_form form = { begin, value, end, real_value, NULL, counter };
+    static const struct kap_stats_form form = { on_stat_begin, on_stat_value, on_stat_end,
+                                                on_stat_real,  NULL,          on_stat_counter };
     const struct kap_api *api = ctx;
     const char *accepted = kap_request_header(rq, "Accept-Encoding");
     struct kap_exposition *x = kap_exposition_new(kap_str_is(kap_request_query(rq, "names"), "2"));
     kap_api_each_stat(api, kap_request_server(rq), &form, x);
-    add_process(x);
-    add_server(x, api);
+    add_process_metrics(x);
+    add_server_metrics(x, api);
     const size_t bytes = kap_exposition_end(x);
     if (accepted && strstr(accepted, "gzip")) {
-        reply_packed(rq, x);
+        reply_compressed(rq, x);
         return;
     }
-    struct answer *a = KAP_NEW(struct answer);
+    struct metrics_stream *a = KAP_NEW(struct metrics_stream);
     a->x = x;
     kap_reply_stream(
         rq, 200,
         &(struct kap_stream){
-            .ctx = a, .size = bytes, .content_type = CONTENT_TYPE, .read = read_text, .done = answer_done });
+            .ctx = a, .size = bytes, .content_type = CONTENT_TYPE, .read = read_text, .done = free_stream });
 }
 
 const struct kap_route kap_routes_metrics[] = {

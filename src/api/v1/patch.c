@@ -6,13 +6,13 @@
 #define MAX_OPERATIONS 1000
 
 /* A pointer taken apart: the container that holds the last step, and the step. */
-struct place {
+struct location {
     json_t *parent; /* NULL: the document itself */
     char *step;     /* owned */
 };
 
 /* The next step of a pointer ("/a~1b" is "a/b"); owned. Moves *p past it. */
-static char *next_step(const char **p)
+static char *read_step(const char **p)
 {
     const size_t n = strcspn(*p, "/");
     char *step = kap_alloc(n + 1), *to = step;
@@ -28,7 +28,7 @@ static char *next_step(const char **p)
 }
 
 /* An index into an array; "-" is its end where one may be added. False: none, or out of range. */
-static bool index_of(const json_t *array, const char *step, bool may_add, size_t *ret)
+static bool parse_index(const json_t *array, const char *step, bool may_add, size_t *ret)
 {
     const size_t n = json_array_size(array);
     int64_t i;
@@ -40,75 +40,75 @@ static bool index_of(const json_t *array, const char *step, bool may_add, size_t
     return (size_t)i < n + may_add;
 }
 
-static json_t *child(json_t *v, const char *step)
+static json_t *get_child(json_t *v, const char *step)
 {
     size_t i;
     if (json_is_object(v))
         return json_object_get(v, step);
-    return json_is_array(v) && index_of(v, step, false, &i) ? json_array_get(v, i) : NULL;
+    return json_is_array(v) && parse_index(v, step, false, &i) ? json_array_get(v, i) : NULL;
 }
 
-static enum kap_status missing(const char *pointer, struct kap_error *err)
+static enum kap_status fail_missing_path(const char *pointer, struct kap_error *err)
 {
     return kap_fail(err, KAP_ENOTFOUND, "doc is missing path: %s", pointer);
 }
 
-static enum kap_status find(json_t *doc, const char *pointer, struct place *ret, struct kap_error *err)
+static enum kap_status resolve_pointer(json_t *doc, const char *pointer, struct location *ret, struct kap_error *err)
 {
-    *ret = (struct place){ 0 };
+    *ret = (struct location){ 0 };
     if (*pointer == '\0')
         return KAP_OK;
     if (*pointer != '/')
         return kap_fail(err, KAP_EINVAL, "path \"%s\" must start with '/'", pointer);
     const char *p = pointer + 1;
     json_t *v = doc;
-    char *step = next_step(&p);
+    char *step = read_step(&p);
     while (*p == '/') {
-        v = child(v, step);
+        v = get_child(v, step);
         kap_free(step);
         if (v == NULL)
-            return missing(pointer, err);
+            return fail_missing_path(pointer, err);
         p++;
-        step = next_step(&p);
+        step = read_step(&p);
     }
-    *ret = (struct place){ v, step };
+    *ret = (struct location){ v, step };
     return KAP_OK;
 }
 
 /* Takes the reference to `value`. */
-static enum kap_status add(json_t **doc, const char *pointer, json_t *value, struct kap_error *err)
+static enum kap_status add_value(json_t **doc, const char *pointer, json_t *value, struct kap_error *err)
 {
-    struct place at;
-    const enum kap_status st = find(*doc, pointer, &at, err);
+    struct location at;
+    const enum kap_status st = resolve_pointer(*doc, pointer, &at, err);
     size_t i;
-    bool good = false;
+    bool is_added = false;
     if (st == KAP_OK && at.step == NULL) {
         json_decref(*doc);
         *doc = value;
         return KAP_OK;
     }
     if (st == KAP_OK && json_is_object(at.parent))
-        good = json_object_set(at.parent, at.step, value) == 0;
-    else if (st == KAP_OK && json_is_array(at.parent) && index_of(at.parent, at.step, true, &i))
-        good = json_array_insert(at.parent, i, value) == 0;
+        is_added = json_object_set(at.parent, at.step, value) == 0;
+    else if (st == KAP_OK && json_is_array(at.parent) && parse_index(at.parent, at.step, true, &i))
+        is_added = json_array_insert(at.parent, i, value) == 0;
     json_decref(value);
     kap_free(at.step);
-    return st != KAP_OK || good ? st : kap_fail(err, KAP_EINVAL, "nothing can be added at path \"%s\"", pointer);
+    return st != KAP_OK || is_added ? st : kap_fail(err, KAP_EINVAL, "nothing can be added at path \"%s\"", pointer);
 }
 
 /* The value is the caller's; NULL: it is not wanted. */
-static enum kap_status take_out(json_t *doc, const char *pointer, json_t **ret, struct kap_error *err)
+static enum kap_status remove_value(json_t *doc, const char *pointer, json_t **ret, struct kap_error *err)
 {
-    struct place at;
-    KAP_TRY(find(doc, pointer, &at, err));
+    struct location at;
+    KAP_TRY(resolve_pointer(doc, pointer, &at, err));
     size_t i;
-    json_t *v = at.step ? json_incref(child(at.parent, at.step)) : NULL;
+    json_t *v = at.step ? json_incref(get_child(at.parent, at.step)) : NULL;
     const enum kap_status st = v ? KAP_OK
                                  : kap_fail(err, KAP_EINVAL, "Unable to remove nonexistent key: %s",
                                             at.step ? at.step : "");
     if (v && json_is_object(at.parent))
         json_object_del(at.parent, at.step);
-    else if (v && index_of(at.parent, at.step, false, &i))
+    else if (v && parse_index(at.parent, at.step, false, &i))
         json_array_remove(at.parent, i);
     kap_free(at.step);
     if (ret)
@@ -119,57 +119,57 @@ static enum kap_status take_out(json_t *doc, const char *pointer, json_t **ret, 
 }
 
 /* A member that does not exist is added, as in the reference: a client need not know whether an option is set. */
-static enum kap_status replace(json_t **doc, const char *pointer, const json_t *value, struct kap_error *err)
+static enum kap_status replace_value(json_t **doc, const char *pointer, const json_t *value, struct kap_error *err)
 {
-    struct place at;
-    KAP_TRY(find(*doc, pointer, &at, err));
+    struct location at;
+    KAP_TRY(resolve_pointer(*doc, pointer, &at, err));
     const bool in_list = at.step && json_is_array(at.parent);
     kap_free(at.step);
     if (in_list)
-        KAP_TRY(take_out(*doc, pointer, NULL, err));
-    return add(doc, pointer, json_deep_copy(value), err);
+        KAP_TRY(remove_value(*doc, pointer, NULL, err));
+    return add_value(doc, pointer, json_deep_copy(value), err);
 }
 
-static enum kap_status test(json_t *doc, const char *pointer, const json_t *value, struct kap_error *err)
+static enum kap_status test_value(json_t *doc, const char *pointer, const json_t *value, struct kap_error *err)
 {
-    struct place at;
-    KAP_TRY(find(doc, pointer, &at, err));
-    const json_t *there = at.step ? child(at.parent, at.step) : doc;
+    struct location at;
+    KAP_TRY(resolve_pointer(doc, pointer, &at, err));
+    const json_t *actual = at.step ? get_child(at.parent, at.step) : doc;
     kap_free(at.step);
-    return there && json_equal(there, value) ? KAP_OK : kap_fail(err, KAP_EINVAL, "Testing value %s failed", pointer);
+    return actual && json_equal(actual, value) ? KAP_OK : kap_fail(err, KAP_EINVAL, "Testing value %s failed", pointer);
 }
 
-static const char *text(const json_t *op, const char *key)
+static const char *get_string(const json_t *op, const char *key)
 {
     return json_string_value(json_object_get(op, key));
 }
 
-static enum kap_status apply(json_t **doc, const json_t *op, struct kap_error *err)
+static enum kap_status apply_operation(json_t **doc, const json_t *op, struct kap_error *err)
 {
-    const char *kind = text(op, "op"), *path = text(op, "path"), *from = text(op, "from");
+    const char *kind = get_string(op, "op"), *path = get_string(op, "path"), *from = get_string(op, "from");
     json_t *value = json_object_get(op, "value");
     if (kind == NULL)
         return kap_fail(err, KAP_EINVAL, "Unexpected kind: unknown");
     if (path == NULL)
         return kap_fail(err, KAP_EINVAL, "\"%s\" must have a \"path\"", kind);
-    const bool wants_value = strcmp(kind, "add") == 0 || strcmp(kind, "replace") == 0 || strcmp(kind, "test") == 0;
+    const bool needs_value = strcmp(kind, "add") == 0 || strcmp(kind, "replace") == 0 || strcmp(kind, "test") == 0;
     const bool moves = strcmp(kind, "move") == 0;
-    if (wants_value && value == NULL)
+    if (needs_value && value == NULL)
         return kap_fail(err, KAP_EINVAL, "\"%s\" must have a \"value\"", kind);
     if (moves && from == NULL)
         return kap_fail(err, KAP_EINVAL, "\"%s\" must have a \"from\"", kind);
     if (strcmp(kind, "remove") == 0)
-        return take_out(*doc, path, NULL, err);
+        return remove_value(*doc, path, NULL, err);
     if (strcmp(kind, "add") == 0)
-        return add(doc, path, json_deep_copy(value), err);
+        return add_value(doc, path, json_deep_copy(value), err);
     if (strcmp(kind, "test") == 0)
-        return test(*doc, path, value, err);
+        return test_value(*doc, path, value, err);
     if (strcmp(kind, "replace") == 0)
-        return replace(doc, path, value, err);
+        return replace_value(doc, path, value, err);
     if (!moves)
         return kap_fail(err, KAP_EINVAL, "Unexpected kind: %s", kind);
-    KAP_TRY(take_out(*doc, from, &value, err));
-    return add(doc, path, value, err);
+    KAP_TRY(remove_value(*doc, from, &value, err));
+    return add_value(doc, path, value, err);
 }
 
 enum kap_status kap_json_patch(const json_t *doc, const json_t *patch, json_t **ret, struct kap_error *err)
@@ -179,11 +179,11 @@ enum kap_status kap_json_patch(const json_t *doc, const json_t *patch, json_t **
     json_t *copy = json_deep_copy(doc);
     for (size_t i = 0; i < json_array_size(patch); i++) {
         const json_t *op = json_array_get(patch, i);
-        const enum kap_status st = apply(&copy, op, err);
+        const enum kap_status st = apply_operation(&copy, op, err);
         if (st != KAP_OK) {
             json_decref(copy);
             if (st == KAP_ENOTFOUND)
-                kap_wrap(err, "jsonpatch %s operation does not apply", text(op, "op"));
+                kap_wrap(err, "jsonpatch %s operation does not apply", get_string(op, "op"));
             return KAP_EINVAL;
         }
     }

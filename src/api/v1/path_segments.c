@@ -4,12 +4,12 @@
 #include "base/percent.h"
 #include "base/url.h"
 
-static struct kap_str behind(struct kap_str s, size_t n)
+static struct kap_str skip_bytes(struct kap_str s, size_t n)
 {
     return kap_strn(s.p + n, s.n - n);
 }
 
-struct kap_str kap_raw_tail(const struct kap_request *rq)
+struct kap_str kap_path_get_raw_tail(const struct kap_request *rq)
 {
     struct kap_str raw = kap_str(kap_request_target(rq));
     raw.n = strcspn(raw.p, "?");
@@ -21,22 +21,22 @@ struct kap_str kap_raw_tail(const struct kap_request *rq)
         slashes += path.p[i] == '/';
     while (slashes > 0 && raw.n > 0) {
         slashes -= raw.p[0] == '/';
-        raw = behind(raw, 1);
+        raw = skip_bytes(raw, 1);
     }
     return raw;
 }
 
-struct kap_str kap_unescaped(struct kap_request *rq, struct kap_str raw)
+struct kap_str kap_path_unescape(struct kap_request *rq, struct kap_str raw)
 {
     return kap_percent_decode(kap_request_arena(rq), raw, 0);
 }
 
-struct kap_str kap_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more)
+struct kap_str kap_path_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more)
 {
     const char *slash = memchr(raw->p, '/', raw->n);
     const struct kap_str part = slash ? kap_strn(raw->p, (size_t)(slash - raw->p)) : *raw;
-    *raw = behind(*raw, part.n + (slash != NULL));
+    *raw = skip_bytes(*raw, part.n + (slash != NULL));
     if (ret_more)
         *ret_more = slash != NULL;
-    return kap_unescaped(rq, part);
+    return kap_path_unescape(rq, part);
 }

@@ -6,10 +6,10 @@
 #include "api/http/httpd.h"
 
 /* What follows the route's path, as the client wrote it. */
-struct kap_str kap_raw_tail(const struct kap_request *rq);
+struct kap_str kap_path_get_raw_tail(const struct kap_request *rq);
 /* Cuts off the first segment, which is returned without its escapes. *ret_more: a slash followed (may be NULL). */
-struct kap_str kap_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more);
+struct kap_str kap_path_cut_segment(struct kap_request *rq, struct kap_str *raw, bool *ret_more);
 /* All of it as one name, without its escapes. */
-struct kap_str kap_unescaped(struct kap_request *rq, struct kap_str raw);
+struct kap_str kap_path_unescape(struct kap_request *rq, struct kap_str raw);
 
 #endif

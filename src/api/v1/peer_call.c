@@ -25,20 +25,20 @@ static void read_query(struct kap_request *rq, struct kap_str query)
     }
 }
 
-struct kap_request *kap_inner_begin(struct kap_httpd *h, const struct kap_peer_call *call)
+struct kap_request *kap_peer_call_run(struct kap_httpd *h, const struct kap_peer_call *call)
 {
     KAP_AUTO_FREE char *uri = kap_strndup(call->target.p, call->target.n);
     KAP_AUTO_FREE char *method = kap_strndup(call->method.p, call->method.n);
     struct kap_request *rq = kap_request_new(h, NULL, uri);
-    const char *mark = memchr(call->target.p, '?', call->target.n);
-    const size_t n = mark ? (size_t)(mark - call->target.p) : call->target.n;
-    rq->inner = true;
+    const char *question_mark = memchr(call->target.p, '?', call->target.n);
+    const size_t n = question_mark ? (size_t)(question_mark - call->target.p) : call->target.n;
+    rq->is_from_member = true;
     rq->admin = true;
     rq->accept = kap_arena_str(rq->arena, call->accept).p;
     kap_request_set_path(rq, kap_percent_decode(rq->arena, kap_strn(call->target.p, n), 0).p, method, "RPC");
-    if (mark)
-        read_query(rq, kap_strn(mark + 1, call->target.n - n - 1));
-    kap_httpd_route(rq);
+    if (question_mark)
+        read_query(rq, kap_strn(question_mark + 1, call->target.n - n - 1));
+    kap_httpd_route_request(rq);
     kap_buf_add(&rq->body, call->body);
     if (rq->route == NULL || rq->route->flags & KAP_ROUTE_INLINE)
         kap_reply_error(rq, 404, "Not Found"); /* what may suspend its connection is not for members */
@@ -49,22 +49,22 @@ struct kap_request *kap_inner_begin(struct kap_httpd *h, const struct kap_peer_c
     return rq;
 }
 
-int kap_inner_status(const struct kap_request *rq)
+int kap_peer_call_get_status(const struct kap_request *rq)
 {
     return rq->status;
 }
 
-const char *kap_inner_content_type(const struct kap_request *rq)
+const char *kap_peer_call_get_content_type(const struct kap_request *rq)
 {
     return rq->content_type ? rq->content_type : "";
 }
 
-struct kap_str kap_inner_body(const struct kap_request *rq)
+struct kap_str kap_peer_call_get_body(const struct kap_request *rq)
 {
     return kap_buf_str(&rq->out);
 }
 
-bool kap_inner_streams(const struct kap_request *rq)
+bool kap_peer_call_has_stream(const struct kap_request *rq)
 {
     return rq->has_stream;
 }
@@ -79,11 +79,11 @@ static void wait_for_piece(struct kap_request *rq)
     kap_unlock(&rq->stream_lock);
 }
 
-void kap_inner_pump(struct kap_request *rq, bool (*fn)(void *ctx, struct kap_str piece), void *ctx)
+void kap_peer_call_read_stream(struct kap_request *rq, bool (*fn)(void *ctx, struct kap_str piece), void *ctx)
 {
     char buf[PIECE_BYTES];
     uint64_t offset = 0;
-    while (!kap_request_stopping(rq)) {
+    while (!kap_request_is_stopping(rq)) {
         const int64_t n = rq->stream.read(rq->stream.ctx, offset, buf, sizeof buf);
         if (n < 0 || !fn(ctx, kap_strn(buf, (size_t)n)))
             return;
@@ -93,7 +93,7 @@ void kap_inner_pump(struct kap_request *rq, bool (*fn)(void *ctx, struct kap_str
     }
 }
 
-void kap_inner_end(struct kap_request *rq)
+void kap_peer_call_end(struct kap_request *rq)
 {
     kap_request_free(rq);
 }

@@ -18,10 +18,10 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { HZ = 100, MOST_SECONDS = 120, MOST_FRAMES = 64, OF_THE_INTERRUPT = 2 };
+enum { HZ = 100, MAX_SECONDS = 120, MAX_FRAMES = 64, HANDLER_FRAMES = 2 };
 
 struct sample {
-    uintptr_t n, frames[MOST_FRAMES];
+    uintptr_t n, frames[MAX_FRAMES];
 };
 
 /* The interrupt has no argument. */
@@ -29,36 +29,36 @@ static struct {
     struct sample *v;
     size_t cap;
     _Atomic size_t n; /* asked for, may be more than cap */
-    _Atomic int inside;
-    _Atomic bool on, busy;
+    _Atomic int nrunning_handlers;
+    _Atomic bool is_sampling, is_busy;
 } profile;
 
 static void take_sample(int signal_number)
 {
     (void)signal_number;
-    const int before = errno;
-    profile.inside++;
-    if (profile.on) {
-        void *frames[MOST_FRAMES + OF_THE_INTERRUPT];
+    const int saved_errno = errno;
+    profile.nrunning_handlers++;
+    if (profile.is_sampling) {
+        void *frames[MAX_FRAMES + HANDLER_FRAMES];
         const int n = backtrace(frames, KAP_COUNT(frames));
-        const size_t at = n > OF_THE_INTERRUPT ? profile.n++ : profile.cap;
+        const size_t at = n > HANDLER_FRAMES ? profile.n++ : profile.cap;
         if (at < profile.cap) {
-            profile.v[at].n = (uintptr_t)(n - OF_THE_INTERRUPT);
-            memcpy(profile.v[at].frames, frames + OF_THE_INTERRUPT, profile.v[at].n * sizeof *frames);
+            profile.v[at].n = (uintptr_t)(n - HANDLER_FRAMES);
+            memcpy(profile.v[at].frames, frames + HANDLER_FRAMES, profile.v[at].n * sizeof *frames);
         }
     }
-    profile.inside--;
-    errno = before;
+    profile.nrunning_handlers--;
+    errno = saved_errno;
 }
 
 /* False: the system has no such timer. The handler stays: a late signal would end the process without it. */
 static bool set_timer(bool on)
 {
     const struct sigaction action = { .sa_handler = take_sample, .sa_flags = SA_RESTART };
-    const struct timeval each = { .tv_usec = on ? 1000000 / HZ : 0 };
-    profile.on = on;
+    const struct timeval interval = { .tv_usec = on ? 1000000 / HZ : 0 };
+    profile.is_sampling = on;
     return (!on || sigaction(SIGPROF, &action, NULL) == 0) &&
-           setitimer(ITIMER_PROF, &(struct itimerval){ each, each }, NULL) == 0;
+           setitimer(ITIMER_PROF, &(struct itimerval){ interval, interval }, NULL) == 0;
 }
 
 /* Words, little-endian: a header, each sample with its count, an end; then the mappings as text. */
@@ -73,7 +73,7 @@ static void write_profile(struct kap_buf *out)
         kap_buf_addn(out, s, (1 + s->n) * sizeof(uintptr_t));
     }
     kap_buf_addn(out, end, sizeof end);
-    kap_process_file("/proc/self/maps", out);
+    kap_process_read_file("/proc/self/maps", out);
 }
 
 static void take_profile(struct kap_request *rq, int64_t seconds)
@@ -84,10 +84,10 @@ static void take_profile(struct kap_request *rq, int64_t seconds)
     profile.v = kap_calloc(profile.cap, sizeof *profile.v);
     profile.n = 0;
     const bool ok = set_timer(true);
-    for (int64_t ms = 0; ok && ms < seconds * 1000 && !kap_request_stopping(rq); ms += 100)
+    for (int64_t ms = 0; ok && ms < seconds * 1000 && !kap_request_is_stopping(rq); ms += 100)
         kap_sleep(100 * KAP_MS);
     (void)set_timer(false);
-    while (profile.inside > 0)
+    while (profile.nrunning_handlers > 0)
         kap_sleep(KAP_MS);
     if (ok) {
         write_profile(kap_request_out(rq));
@@ -98,7 +98,7 @@ static void take_profile(struct kap_request *rq, int64_t seconds)
     kap_free(profile.v);
 }
 
-static bool is_enabled(const struct kap_api *api, struct kap_request *rq)
+static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_config_http *http = kap_config_section(api->config, "http");
     if (!http->pprof_enabled)
@@ -109,25 +109,25 @@ static bool is_enabled(const struct kap_api *api, struct kap_request *rq)
 static void show_profile(void *ctx, struct kap_request *rq)
 {
     int64_t seconds = 30;
-    if (!is_enabled(ctx, rq) || !kap_query_int(rq, "seconds", &seconds))
+    if (!check_enabled(ctx, rq) || !kap_query_int(rq, "seconds", &seconds))
         return;
-    if (seconds < 1 || seconds > MOST_SECONDS) {
-        kap_reply_error(rq, 400, "invalid seconds parameter: must be from 1 to %d", MOST_SECONDS);
+    if (seconds < 1 || seconds > MAX_SECONDS) {
+        kap_reply_error(rq, 400, "invalid seconds parameter: must be from 1 to %d", MAX_SECONDS);
         return;
     }
-    if (atomic_exchange(&profile.busy, true)) {
+    if (atomic_exchange(&profile.is_busy, true)) {
         kap_reply_error(rq, 409, "a profile is being taken already");
         return;
     }
     take_profile(rq, seconds);
-    profile.busy = false;
+    profile.is_busy = false;
 }
 
 static void show_cmdline(void *ctx, struct kap_request *rq)
 {
-    if (!is_enabled(ctx, rq))
+    if (!check_enabled(ctx, rq))
         return;
-    kap_process_file("/proc/self/cmdline", kap_request_out(rq));
+    kap_process_read_file("/proc/self/cmdline", kap_request_out(rq));
     kap_reply_body(rq, 200, "text/plain; charset=utf-8");
 }
 

@@ -14,41 +14,41 @@
 #include "stream/engine/control_entries.h"
 #include "stream/engine/recovery.h"
 
-#define BEHIND_NS (60 * KAP_S) /* an InfluxDB may be away that long */
+#define MAX_QUEUE_DELAY_NS (60 * KAP_S) /* an InfluxDB may be away that long */
 #define EXPIRES_SOON_S (14 * 24 * 3600)
 
 struct check {
     const struct kap_api *api;
-    bool may_pass;
-    bool asks_members;
+    bool may_be_transient;
+    bool should_ask_members;
     kap_uuid self;
     const char *why_unready; /* of this member; NULL: it is ready */
-    struct kap_member_responses answers;
+    struct kap_member_responses responses;
     const char *missing_input;
 };
 
 /* --- readiness --- */
 
-static void count_seeking(void *ctx, const struct kap_task_input *in)
+static void count_waiting_task(void *ctx, const struct kap_task_input *in)
 {
-    *(size_t *)ctx += in->presence == KAP_TASK_AWAITING_STATE;
+    *(size_t *)ctx += in->status == KAP_TASK_AWAITING_STATE;
 }
 
 bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
 {
-    size_t seeking = kap_engine_is_restoring(api->engine);
+    size_t nwaiting = kap_engine_is_restoring(api->engine);
     if (kap_api_is_waiting(api, false, why))
         return true;
-    kap_tasks_each_moving(api->tasks, count_seeking, &seeking);
-    if (seeking)
+    kap_tasks_each_moving(api->tasks, count_waiting_task, &nwaiting);
+    if (nwaiting)
         kap_buf_adds(why, "tasks wait for their state");
-    return seeking > 0;
+    return nwaiting > 0;
 }
 
-static void name_seeking_task(void *ctx, const struct kap_task_input *in)
+static void name_waiting_task(void *ctx, const struct kap_task_input *in)
 {
     struct kap_buf *example = ctx;
-    if (in->presence == KAP_TASK_AWAITING_STATE && example->n == 0)
+    if (in->status == KAP_TASK_AWAITING_STATE && example->n == 0)
         kap_buf_addf(example, " (task %.*s is warming)", KAP_STR_ARG(in->id));
 }
 
@@ -56,7 +56,7 @@ static void raise_unready(struct check *c, const struct kap_listed_member *m, co
 {
     kap_problem_raise(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address, "member %.*s (%.*s) is not ready: %s",
                       KAP_STR_ARG(m->id), KAP_STR_ARG(m->rpc_address), why);
-    c->may_pass = true;
+    c->may_be_transient = true;
 }
 
 static void check_member(void *ctx, const struct kap_listed_member *m)
@@ -64,8 +64,8 @@ static void check_member(void *ctx, const struct kap_listed_member *m)
     struct check *c = ctx;
     if (c->why_unready && kap_str_is(m->id, c->self))
         raise_unready(c, m, c->why_unready);
-    for (size_t i = 0; i < c->answers.n; i++) {
-        const struct kap_member_response *a = &c->answers.v[i];
+    for (size_t i = 0; i < c->responses.n; i++) {
+        const struct kap_member_response *a = &c->responses.v[i];
         if (a->status != 503 || a->body.n == 0 || !kap_str_is(m->id, a->member))
             continue;
         json_t *body = json_loadb(a->body.p, a->body.n, 0, NULL);
@@ -77,7 +77,8 @@ static void check_member(void *ctx, const struct kap_listed_member *m)
 static void find_unready_member(void *ctx, const struct kap_listed_member *m)
 {
     struct check *c = ctx;
-    c->asks_members |= !kap_str_is(m->id, c->self) && kap_problem_is_open(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address);
+    c->should_ask_members |= !kap_str_is(m->id, c->self) &&
+                             kap_problem_is_open(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address);
 }
 
 /* A member that is not ready may be unable to send an alert, so the others ask it. A request waits for their answers only
@@ -88,17 +89,17 @@ static void check_readiness(struct check *c)
     KAP_AUTO_BUF struct kap_buf why = { 0 }, example = { 0 };
     kap_uuid cluster;
     kap_cluster_get_ids(api->cluster, cluster, c->self);
-    if (!c->asks_members)
+    if (!c->should_ask_members)
         kap_cluster_each_member(api->cluster, find_unready_member, c);
-    if (c->asks_members)
-        c->answers = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
+    if (c->should_ask_members)
+        c->responses = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
     if (kap_api_is_unready(api, &why)) {
-        kap_tasks_each_moving(api->tasks, name_seeking_task, &example);
+        kap_tasks_each_moving(api->tasks, name_waiting_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
         c->why_unready = why.p;
     }
     kap_cluster_each_member(api->cluster, check_member, c);
-    kap_member_responses_done(&c->answers);
+    kap_member_responses_done(&c->responses);
 }
 
 /* --- the server and its files --- */
@@ -126,11 +127,11 @@ static void check_queue(void *ctx, const struct kap_influxdb_queue *q)
 {
     const struct check *c = ctx;
     KAP_AUTO_BUF struct kap_buf time = { 0 };
-    const int64_t behind_ns = q->came_ns ? kap_clock_wall(c->api->clock) - q->came_ns : 0;
-    if (!(q->behind || q->paused) || behind_ns < BEHIND_NS)
+    const int64_t delay_ns = q->oldest_ns ? kap_clock_wall(c->api->clock) - q->oldest_ns : 0;
+    if (!(q->is_lagging || q->is_paused) || delay_ns < MAX_QUEUE_DELAY_NS)
         return;
-    kap_duration_format_go(&time, behind_ns / KAP_S * KAP_S);
-    const struct kap_str why = q->paused ? KAP_STR("its queue is paused") : q->error;
+    kap_duration_format_go(&time, delay_ns / KAP_S * KAP_S);
+    const struct kap_str why = q->is_paused ? KAP_STR("its queue is paused") : q->error;
     kap_problem_raise(KAP_PROBLEM_OUTPUT_WAITS, q->cluster,
                       "%lld points wait here for InfluxDB %.*s, database %.*s, for %s: %.*s (kapacitor-ctl help queue)",
                       (long long)q->points, KAP_STR_ARG(q->cluster), KAP_STR_ARG(q->db), time.p, KAP_STR_ARG(why));
@@ -169,28 +170,28 @@ static void check_server(struct check *c)
         kap_problem_raise(KAP_PROBLEM_SHADOW_MODE, KAP_STR(""),
                           "this server runs in shadow mode: it sends no notifications and writes nothing outside its "
                           "data folder");
-    if (kap_disk_problem(api->disk, &disk))
+    if (kap_disk_describe_problem(api->disk, &disk))
         kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", disk.p);
-    else if (api->input_log && kap_input_log_warning(api->input_log, &input))
+    else if (api->input_log && kap_input_log_get_warning(api->input_log, &input))
         kap_problem_raise(KAP_PROBLEM_INPUT_LOG_INCOMPLETE, KAP_STR(""), "%s", input.p);
     kap_damage_each(raise_damage, NULL);
     kap_crash_notices_each(raise_crash, NULL);
     kap_certificates_each(api->certificates, check_certificate, c);
     if (api->influxdb)
-        kap_influxdb_queues(api->influxdb, check_queue, c);
+        kap_influxdb_each_queue(api->influxdb, check_queue, c);
 }
 
 struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool is_periodic)
 {
-    const uint64_t mark = kap_problems_take_mark();
-    struct check c = { .api = api, .asks_members = is_periodic };
+    const uint64_t mark = kap_problems_new_generation();
+    struct check c = { .api = api, .should_ask_members = is_periodic };
     check_readiness(&c);
     check_server(&c);
     check_inputs(&c);
     kap_problems_check_tasks(api);
     kap_problems_check_handlers(api);
     struct kap_cluster_check found = kap_cluster_raise_problems(api->cluster, is_periodic);
-    found.may_pass |= c.may_pass;
+    found.may_be_transient |= c.may_be_transient;
     for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
         if (kap_problem_types[kind].lasts_s == KAP_PROBLEM_POLLED)
             kap_problems_end_older(kind, mark);

@@ -8,8 +8,8 @@
 #include "cluster/alerts/alerts_api.h"
 #include "tasks/task.h"
 
-#define ALERT_NS (60 * KAP_S) /* how long a handler must have accepted nothing */
-enum { SEPARATE_MAX = 3 };    /* more handlers with one cause are one problem */
+#define ALERT_AFTER_NS (60 * KAP_S) /* how long a handler must have accepted nothing */
+enum { SEPARATE_MAX = 3 };          /* more handlers with one cause are one problem */
 
 struct failure {
     const char *subject, *text;
@@ -40,11 +40,11 @@ static void add_failure(struct failures *all, struct kap_str topic, struct kap_s
     f.text = kap_arena_strdup(all->arena, f.text);
     f.cause = kap_arena_str(all->arena, f.cause[0] ? kap_str(f.cause) : handler).p;
     f.is_open = kap_problem_is_open(KAP_PROBLEM_HANDLER_FAILS, kap_str(f.subject));
-    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v = KAP_ARENA_GROW(all->arena, all->v, all->n);
     all->v[all->n++] = f;
 }
 
-static void note_stuck(void *ctx, const struct kap_stuck_handler *s)
+static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 {
     struct failures *all = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -58,13 +58,13 @@ static void note_stuck(void *ctx, const struct kap_stuck_handler *s)
     if (s->error[0])
         kap_buf_addf(&text, ": %s", s->error);
     add_failure(all, s->topic, s->handler,
-                (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_NS });
+                (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_AFTER_NS });
 }
 
-static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
+static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_unreached_text(u, &text);
+    kap_unreached_write_text(u, &text);
     if (u->why == KAP_UNREACHED_REFUSED) {
         add_failure(ctx, u->topic, u->name, (struct failure){ .text = text.p, .cause = "", .needs_alert = true });
         return;
@@ -83,7 +83,7 @@ static int compare_failures(const void *a, const void *b)
 }
 
 /* The first of many stands for all. Problems that are open already stay, as their end would be a false recovery. */
-static void raise_cause(const struct failure *v, size_t n)
+static void raise_failure_group(const struct failure *v, size_t n)
 {
     size_t raised = n <= SEPARATE_MAX ? n : 1;
     while (raised < n && v[raised].is_open)
@@ -105,14 +105,14 @@ void kap_problems_check_handlers(const struct kap_api *api)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct failures all = { api, arena };
-    kap_alerts_each_stuck_handler(api->alerts, note_stuck, &all);
-    kap_topics_each_unreached(api->topics, note_unreached, &all);
+    kap_alerts_each_stuck_handler(api->alerts, on_stuck_handler, &all);
+    kap_topics_each_unreached(api->topics, on_unreached_alerts, &all);
     if (all.n)
         qsort(all.v, all.n, sizeof *all.v, compare_failures);
     for (size_t first = 0, end = 0; first < all.n; first = end) {
         while (end < all.n && strcmp(all.v[end].cause, all.v[first].cause) == 0)
             end++;
-        raise_cause(all.v + first, end - first);
+        raise_failure_group(all.v + first, end - first);
     }
     if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) && kap_tasks_count(api->tasks).enabled)
         kap_problem_raise(

@@ -15,12 +15,13 @@
 #include "tasks/failing.h"
 #include "tasks/task.h"
 
-#define QUIET_NS (75 * KAP_S)   /* data may stay away that long whose rhythm is not known: some send every minute */
-#define STOPPED_NS (20 * KAP_S) /* what came steadily, when nothing else comes either: the senders may have ended */
-#define MISSED_NS (8 * KAP_S)   /* the same while other data come */
-#define FLOWS_NS (5 * KAP_S)    /* the latest data are not older: some come */
-#define SHOW_NS (30 * KAP_S)    /* how long all points must have failed at a node that has worked before */
-#define ALERT_NS (60 * KAP_S)   /* the same for the alert, at any node */
+#define IRREGULAR_GAP_NS \
+    (75 * KAP_S)                   /* data may stay away that long whose rhythm is not known: some send every minute */
+#define TOTAL_GAP_NS (20 * KAP_S)  /* what came steadily, when nothing else comes either: the senders may have ended */
+#define STEADY_GAP_NS (8 * KAP_S)  /* the same while other data come */
+#define RECENT_DATA_NS (5 * KAP_S) /* the latest data are not older: some come */
+#define PROBLEM_AFTER_NS (30 * KAP_S) /* how long all points must have failed at a node that has worked before */
+#define ALERT_AFTER_NS (60 * KAP_S)   /* the same for the alert, at any node */
 #define RESUME_NS \
     (20 * KAP_S) /* from the last check that found a store failing, until its queries have been repeated */
 enum {
@@ -31,49 +32,49 @@ enum {
     REASONS_MAX = 20, /* asked for in one check, as each waits for a worker */
 };
 
-struct node {
+struct watched_node {
     int64_t collected, succeeded, errors; /* its counters at the latest check */
     int64_t failed, since_ns;             /* errors since the last success, and when the first was seen */
     int64_t store_failed_ns;              /* of a query node: the latest check at which its store had a problem */
 };
 
-struct watched { /* an enabled task of this member */
-    struct node *nodes;
+struct watched_task { /* an enabled task of this member */
+    struct watched_node *nodes;
     size_t n;
-    char *error;                  /* NULL: it works */
-    const struct node *explained; /* the node that `reason` belongs to */
+    char *error;                            /* NULL: it works */
+    const struct watched_node *reason_node; /* the node that `reason` belongs to */
     char *reason;
-    bool is_here;
+    bool is_seen;
 };
 
 static kap_mutex lock = KAP_MUTEX("v1/problem_tasks"); /* Protects `tasks`, and is held during a whole check. */
-static struct kap_map *tasks;                          /* struct watched, by ID */
+static struct kap_map *tasks;                          /* struct watched_task, by ID */
 
-struct silence { /* tasks without data: the first few names, and for how long at most */
+struct idle_tasks { /* tasks without data: the first few names, and for how long at most */
     struct kap_buf names;
     size_t n;
-    int64_t ns;
+    int64_t longest_ns;
 };
 
 struct check {
     const struct kap_api *api;
     int64_t wall_ns;
-    struct kap_map *stores; /* the texts of their problems, by name */
-    bool flows;             /* some data come here */
+    struct kap_map *failing_stores; /* the texts of their problems, by name */
+    bool has_recent_data;           /* some data come here */
     size_t nreasons;
-    struct silence never, stopped;
+    struct idle_tasks never, stopped;
 };
 
-static struct watched *watch_task(struct kap_str id)
+static struct watched_task *watch_task(struct kap_str id)
 {
-    struct watched *w = kap_map_get(tasks, id);
+    struct watched_task *w = kap_map_get(tasks, id);
     if (!w) {
-        w = KAP_NEW(struct watched);
+        w = KAP_NEW(struct watched_task);
         kap_map_put(tasks, id, w);
     }
-    if (!w->is_here)
+    if (!w->is_seen)
         kap_free(KAP_STEAL(w->error));
-    w->is_here = true;
+    w->is_seen = true;
     return w;
 }
 
@@ -97,11 +98,11 @@ static char *fetch_reason(const struct kap_api *api, struct kap_str task, const 
 }
 
 /* A query that is answered has succeeded, also without rows. A rule has one error for all series of a response. */
-static void update_node(struct node *n, const struct kap_node_stats *now, int64_t now_ns)
+static void update_node(struct watched_node *n, const struct kap_node_stats *now, int64_t now_ns)
 {
-    const int64_t succeeded = now->emitted + now->answers;
+    const int64_t succeeded = now->emitted + now->responses;
     if (now->errors < n->errors || now->collected < n->collected || succeeded < n->succeeded)
-        *n = (struct node){ 0 }; /* the task has started again */
+        *n = (struct watched_node){ 0 }; /* the task has started again */
     const bool has_passed_some = now->node->type != &kap_node_rule &&
                                  now->collected - n->collected > now->errors - n->errors;
     const int64_t errors = now->errors - n->errors;
@@ -113,21 +114,21 @@ static void update_node(struct node *n, const struct kap_node_stats *now, int64_
     n->errors = now->errors;
 }
 
-static bool has_failed_for(const struct check *c, const struct node *n, int64_t ns)
+static bool has_failed_for(const struct check *c, const struct watched_node *n, int64_t ns)
 {
     return n->failed >= ERRORS_MIN && c->wall_ns - n->since_ns >= ns;
 }
 
 /* A store that fails is one problem, and not one for each of its tasks. It is the error of all of them, also of those
  * whose queries wait without an attempt. */
-static bool waits_for_store(const struct check *c, struct watched *w, struct node *n,
-                            const struct kap_graph_node *query)
+static bool is_waiting_for_store(const struct check *c, struct watched_task *w, struct watched_node *n,
+                                 const struct kap_graph_node *query)
 {
     KAP_AUTO_BUF struct kap_buf store = { 0 };
-    if (!c->api->influxdb || !kap_batch_source_is(query))
+    if (!c->api->influxdb || !kap_batch_source_is_query_node(query))
         return false;
     kap_batch_source_name_store(query, c->api->influxdb, &store);
-    const char *failure = kap_map_get(c->stores, kap_buf_str(&store));
+    const char *failure = kap_map_get(c->failing_stores, kap_buf_str(&store));
     if (failure && !w->error)
         w->error = kap_strdup(failure);
     if (failure)
@@ -135,17 +136,18 @@ static bool waits_for_store(const struct check *c, struct watched *w, struct nod
     return llabs(c->wall_ns - n->store_failed_ns) < RESUME_NS;
 }
 
-static void check_node(struct check *c, struct kap_str task, struct watched *w, struct node *n,
+static void check_node(struct check *c, struct kap_str task, struct watched_task *w, struct watched_node *n,
                        const struct kap_graph_node *node)
 {
     const bool never_worked = n->errors > 0 && n->errors >= n->collected && n->succeeded == 0;
-    const bool is_problem = !waits_for_store(c, w, n, node) && (never_worked || has_failed_for(c, n, SHOW_NS));
-    if (!is_problem && !((kap_batch_source_is(node) || node->type == &kap_node_rule) && n->failed))
+    const bool is_problem = !is_waiting_for_store(c, w, n, node) &&
+                            (never_worked || has_failed_for(c, n, PROBLEM_AFTER_NS));
+    if (!is_problem && !((kap_batch_source_is_query_node(node) || node->type == &kap_node_rule) && n->failed))
         return;
     if (!w->error) {
-        if (w->explained != n)
+        if (w->reason_node != n)
             kap_free(KAP_STEAL(w->reason));
-        w->explained = n;
+        w->reason_node = n;
         if (!w->reason && c->nreasons++ < REASONS_MAX)
             w->reason = fetch_reason(c->api, task, node->name);
         w->error = kap_asprintf("all that comes to its node %s fails%s", node->name, w->reason ? w->reason : "");
@@ -153,17 +155,17 @@ static void check_node(struct check *c, struct kap_str task, struct watched *w, 
     if (!is_problem)
         return;
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), w->error);
-    if (has_failed_for(c, n, ALERT_NS))
+    if (has_failed_for(c, n, ALERT_AFTER_NS))
         kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, 0);
 }
 
-static void check_nodes(struct check *c, struct kap_str task, struct watched *w, const struct kap_task_stats *st)
+static void check_nodes(struct check *c, struct kap_str task, struct watched_task *w, const struct kap_task_stats *st)
 {
     if (w->n != st->n) {
         kap_free(w->nodes);
-        w->nodes = KAP_ARRAY(struct node, st->n + 1);
+        w->nodes = KAP_ARRAY(struct watched_node, st->n + 1);
         w->n = st->n;
-        w->explained = NULL;
+        w->reason_node = NULL;
     }
     for (size_t i = 0; i < st->n; i++) {
         const struct kap_graph_node *node = st->nodes[i].node;
@@ -171,18 +173,18 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched *w,
         check_node(c, task, w, &w->nodes[i], node);
     }
     if (!w->error)
-        w->explained = NULL;
+        w->reason_node = NULL;
 }
 
 /* --- data --- */
 
-static void add_silent(struct silence *s, struct kap_str task, int64_t ns)
+static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
 {
     if (s->n++ < NAMED_MAX)
         kap_buf_addf(&s->names, "%s%.*s", s->n > 1 ? ", " : "", KAP_STR_ARG(task));
     else if (s->n == NAMED_MAX + 1)
         kap_buf_adds(&s->names, " and others");
-    s->ns = KAP_MAX(s->ns, ns);
+    s->longest_ns = KAP_MAX(s->longest_ns, ns);
 }
 
 /* A measurement that is written only on errors looks like a misspelled one, so the script has to mark it. */
@@ -203,15 +205,15 @@ static void check_input(struct check *c, const struct kap_task_input *in, const 
 {
     const int64_t began_ns = KAP_MAX(in->run_ns, c->api->started_ns);
     const int64_t silent_ns = c->wall_ns - KAP_MAX(st->latest_ns, began_ns);
-    const int64_t least_ns = !st->is_steady ? QUIET_NS : c->flows ? MISSED_NS : STOPPED_NS;
-    if (st->latest_ns == 0 && silent_ns > QUIET_NS)
-        add_silent(&c->never, in->id, silent_ns);
-    else if (st->latest_ns && silent_ns > KAP_MAX(least_ns, 2 * st->pause_ns))
-        add_silent(&c->stopped, in->id, silent_ns);
+    const int64_t allowed_ns = !st->is_steady ? IRREGULAR_GAP_NS : c->has_recent_data ? STEADY_GAP_NS : TOTAL_GAP_NS;
+    if (st->latest_ns == 0 && silent_ns > IRREGULAR_GAP_NS)
+        add_idle_task(&c->never, in->id, silent_ns);
+    else if (st->latest_ns && silent_ns > KAP_MAX(allowed_ns, 2 * st->pause_ns))
+        add_idle_task(&c->stopped, in->id, silent_ns);
 }
 
 /* Two kinds, so that a task that never gets data does not hide the end of all data. */
-static void raise_silences(const struct check *c)
+static void raise_missing_data(const struct check *c)
 {
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (c->never.n)
@@ -221,7 +223,7 @@ static void raise_silences(const struct check *c)
                           c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p);
     if (c->stopped.n == 0)
         return;
-    kap_duration_format_go(&time, c->stopped.ns / KAP_S * KAP_S);
+    kap_duration_format_go(&time, c->stopped.longest_ns / KAP_S * KAP_S);
     kap_problem_raise(KAP_PROBLEM_DATA_STOPPED, KAP_STR(""),
                       "data stopped coming here %s ago for %zu task%s (%s): are their measurements still written?",
                       time.p, c->stopped.n, c->stopped.n > 1 ? "s" : "", c->stopped.names.p);
@@ -234,10 +236,10 @@ static void check_task(void *ctx, const struct kap_task_input *in)
     struct check *c = ctx;
     struct kap_task_stats st;
     struct kap_graph *graph;
-    if (in->presence == KAP_TASK_ABSENT)
+    if (in->status == KAP_TASK_ABSENT)
         return;
-    struct watched *w = watch_task(in->id);
-    if (in->presence != KAP_TASK_PRESENT || kap_engine_task_stats(c->api->engine, in->id, &st, &graph, NULL) != KAP_OK)
+    struct watched_task *w = watch_task(in->id);
+    if (in->status != KAP_TASK_PRESENT || kap_engine_task_stats(c->api->engine, in->id, &st, &graph, NULL) != KAP_OK)
         return;
     if (graph->type == KAP_TASK_STREAM && expects_data(graph))
         check_input(c, in, &st);
@@ -253,7 +255,7 @@ static void check_task(void *ctx, const struct kap_task_input *in)
 
 static void raise_stopped_task(void *ctx, struct kap_str task, const char *error)
 {
-    struct watched *w = watch_task(task);
+    struct watched_task *w = watch_task(task);
     kap_free(w->error);
     w->error = kap_strdup(error);
     if (kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { task } }))
@@ -280,9 +282,9 @@ static void forget_absent_tasks(struct kap_problem_list before)
     struct kap_str id;
     void *v;
     for (size_t i = 0; kap_map_next(tasks, &i, &id, &v);) {
-        struct watched *w = v;
-        if (w->is_here) {
-            w->is_here = false;
+        struct watched_task *w = v;
+        if (w->is_seen) {
+            w->is_seen = false;
             continue;
         }
         kap_map_del(tasks, id);
@@ -305,9 +307,9 @@ void kap_problems_check_tasks(const struct kap_api *api)
     struct check c = { api, kap_clock_wall(api->clock), kap_map_new() };
     for (size_t i = 0; i < before.n; i++)
         if (before.v[i].kind == KAP_PROBLEM_STORE_FAILS)
-            kap_map_put(c.stores, before.v[i].subject, kap_arena_strdup(arena, before.v[i].text.p));
+            kap_map_put(c.failing_stores, before.v[i].subject, kap_arena_strdup(arena, before.v[i].text.p));
     kap_engine_stats(api->engine, &engine);
-    c.flows = engine.came_ns && c.wall_ns - engine.came_ns < FLOWS_NS;
+    c.has_recent_data = engine.last_arrival_ns && c.wall_ns - engine.last_arrival_ns < RECENT_DATA_NS;
     if (!tasks)
         tasks = kap_map_new();
     kap_tasks_each_enabled(api->tasks, check_task, &c);
@@ -315,8 +317,8 @@ void kap_problems_check_tasks(const struct kap_api *api)
     kap_tasks_each_failing(api->tasks, raise_restarting_task, NULL);
     forget_absent_tasks(before);
     kap_unlock(&lock);
-    raise_silences(&c);
-    kap_map_free(c.stores);
+    raise_missing_data(&c);
+    kap_map_free(c.failing_stores);
     kap_buf_done(&c.never.names);
     kap_buf_done(&c.stopped.names);
 }
@@ -324,7 +326,7 @@ void kap_problems_check_tasks(const struct kap_api *api)
 bool kap_problems_get_task_error(struct kap_str task, struct kap_buf *ret)
 {
     kap_lock(&lock);
-    const struct watched *w = tasks ? kap_map_get(tasks, task) : NULL;
+    const struct watched_task *w = tasks ? kap_map_get(tasks, task) : NULL;
     const bool fails = w && w->error;
     if (fails)
         kap_buf_adds(ret, w->error);

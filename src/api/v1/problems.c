@@ -11,7 +11,7 @@
 
 enum { LISTED_MAX = 1000 };   /* of one kind and member */
 #define SETTLE_NS (4 * KAP_S) /* for what may pass */
-#define LOOK_AGAIN_NS (KAP_S / 4)
+#define RECHECK_NS (KAP_S / 4)
 
 static const char *const severities[] = {
     [KAP_SEVERITY_WARNING] = "warning", [KAP_SEVERITY_ERROR] = "error", [KAP_SEVERITY_CRITICAL] = "critical"
@@ -84,14 +84,14 @@ void kap_problems_write_stats(struct kap_stat_writer *w)
     }
 }
 
-struct stuck {
+struct stuck_handlers {
     int64_t now_ns;
     json_t *list;
 };
 
-static void add_stuck(void *ctx, const struct kap_stuck_handler *s)
+static void add_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 {
-    const struct stuck *all = ctx;
+    const struct stuck_handlers *all = ctx;
     if (s->for_ns >= KAP_HANDLER_STUCK_NS)
         json_array_append_new(all->list,
                               json_pack("{s:s%, s:s%, s:I, s:o, s:o}", "topic", s->topic.p, s->topic.n, "handler",
@@ -109,17 +109,17 @@ static void add_certificate(void *list, const struct kap_certificate_expiry *c)
 /* Waits until `end_ns` for what may pass; 0: not at all. */
 static json_t *describe_member(const struct kap_api *api, int64_t end_ns)
 {
-    while (kap_problems_run_checks(api, false).may_pass && kap_clock_mono(api->clock) < end_ns)
-        kap_sleep(LOOK_AGAIN_NS);
+    while (kap_problems_run_checks(api, false).may_be_transient && kap_clock_mono(api->clock) < end_ns)
+        kap_sleep(RECHECK_NS);
     json_t *list = list_own_problems(end_ns != 0);
-    struct stuck stuck = { kap_clock_wall(api->clock), json_array() };
-    kap_alerts_each_stuck_handler(api->alerts, add_stuck, &stuck);
+    struct stuck_handlers stuck = { kap_clock_wall(api->clock), json_array() };
+    kap_alerts_each_stuck_handler(api->alerts, add_stuck_handler, &stuck);
     return json_pack("{s:o, s:o}", "problem-list", list, "handlers", stuck.list);
 }
 
 /* --- all members --- */
 
-struct merged {
+struct merged_reports {
     json_t *addresses; /* of the APIs, by the IDs of the members */
     json_t *problems;  /* by a key that is equal for the same problem of several members */
     json_t *handlers;
@@ -134,7 +134,7 @@ static const struct kap_problem_type *find_type(const json_t *problem)
     return NULL;
 }
 
-static void merge_problem(const struct merged *all, json_t *problem, const char *member)
+static void merge_problem(const struct merged_reports *all, json_t *problem, const char *member)
 {
     const struct kap_problem_type *type = find_type(problem);
     const bool is_common = type && type->scope == KAP_SCOPE_CLUSTER && type->tag[0];
@@ -145,10 +145,10 @@ static void merge_problem(const struct merged *all, json_t *problem, const char 
     json_array_append_new(json_object_get(json_object_get(all->problems, key), "members"), json_string(member));
 }
 
-static void merge_member(const struct merged *all, const char *id, const json_t *answer)
+static void merge_member(const struct merged_reports *all, const char *id, const json_t *report)
 {
     const char *member = json_object_get(all->addresses, id) ? kap_json_get_cstr(all->addresses, id) : id;
-    json_t *list = json_object_get(answer, "problem-list"), *handlers = json_object_get(answer, "handlers");
+    json_t *list = json_object_get(report, "problem-list"), *handlers = json_object_get(report, "handlers");
     for (size_t i = 0; i < json_array_size(list); i++)
         merge_problem(all, json_array_get(list, i), member);
     for (size_t i = 0; i < json_array_size(handlers); i++)
@@ -184,7 +184,7 @@ static void add_address(void *by_id, const struct kap_listed_member *m)
 
 static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, const json_t *own)
 {
-    const struct merged all = { json_object(), json_object(), json_array() };
+    const struct merged_reports all = { json_object(), json_object(), json_array() };
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_repeat_on_all(api, rq);
     json_t *list = json_array(), *certificates = json_array(), *problem;
     const char *key;
@@ -210,14 +210,14 @@ static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, 
 static json_t *describe_cluster(const struct kap_api *api, struct kap_request *rq)
 {
     const int64_t end_ns = kap_clock_mono(api->clock) + SETTLE_NS;
-    for (;; kap_sleep(LOOK_AGAIN_NS)) {
+    for (;; kap_sleep(RECHECK_NS)) {
         json_t *own = describe_member(api, end_ns), *all = merge_members(api, rq, own);
         const json_t *list = json_object_get(all, "problem-list");
-        bool may_pass = false;
+        bool may_be_transient = false;
         for (size_t i = json_array_size(json_object_get(own, "problem-list")); i < json_array_size(list); i++)
-            may_pass |= is_about_member(json_array_get(list, i));
+            may_be_transient |= is_about_member(json_array_get(list, i));
         json_decref(own);
-        if (!may_pass || kap_clock_mono(api->clock) >= end_ns)
+        if (!may_be_transient || kap_clock_mono(api->clock) >= end_ns)
             return all;
         json_decref(all);
     }
@@ -225,7 +225,7 @@ static json_t *describe_cluster(const struct kap_api *api, struct kap_request *r
 
 json_t *kap_problems_gather(const struct kap_api *api, struct kap_request *rq)
 {
-    json_t *answer = kap_request_is_inner(rq) ? describe_member(api, 0) : describe_cluster(api, rq);
-    set_sentences(answer, json_object_get(answer, "problem-list"));
-    return answer;
+    json_t *report = kap_request_is_from_member(rq) ? describe_member(api, 0) : describe_cluster(api, rq);
+    set_sentences(report, json_object_get(report, "problem-list"));
+    return report;
 }

@@ -25,7 +25,7 @@ static void read_memory(struct kap_process_stats *p)
 }
 
 /* The n-th field of /proc/self/stat; `rest` is behind the second. */
-static int64_t stat_field(const char *rest, int n)
+static int64_t get_stat_field(const char *rest, int n)
 {
     for (int i = 2; i < n && rest; i++)
         rest = strchr(rest + 1, ' ');
@@ -45,20 +45,21 @@ static void read_stat(struct kap_process_stats *p)
     const char *rest = strrchr(text, ')');
     if (rest == NULL)
         return;
-    p->threads = stat_field(rest, 20);
-    p->virtual_bytes = stat_field(rest, 23);
-    p->resident_bytes = stat_field(rest, 24) * sysconf(_SC_PAGESIZE);
+    p->threads = get_stat_field(rest, 20);
+    p->virtual_bytes = get_stat_field(rest, 23);
+    p->resident_bytes = get_stat_field(rest, 24) * sysconf(_SC_PAGESIZE);
     struct timespec boot, wall;
     clock_gettime(CLOCK_BOOTTIME, &boot);
     clock_gettime(CLOCK_REALTIME, &wall);
-    p->start_time_s = (double)(wall.tv_sec - boot.tv_sec) + (double)stat_field(rest, 22) / (double)sysconf(_SC_CLK_TCK);
+    p->start_time_s = (double)(wall.tv_sec - boot.tv_sec) +
+                      (double)get_stat_field(rest, 22) / (double)sysconf(_SC_CLK_TCK);
 }
 
-static void read_files(struct kap_process_stats *p)
+static void count_open_files(struct kap_process_stats *p)
 {
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY)
-        p->most_files = (int64_t)files.rlim_cur;
+        p->max_files = (int64_t)files.rlim_cur;
     DIR *dir = opendir("/proc/self/fd");
     if (dir == NULL)
         return;
@@ -68,7 +69,7 @@ static void read_files(struct kap_process_stats *p)
     p->open_files -= 3; /* ".", ".." and the folder itself */
 }
 
-void kap_process_file(const char *path, struct kap_buf *out)
+void kap_process_read_file(const char *path, struct kap_buf *out)
 {
     char block[4096];
     FILE *f = fopen(path, "re");
@@ -78,13 +79,13 @@ void kap_process_file(const char *path, struct kap_buf *out)
         fclose(f);
 }
 
-void kap_process_stats(struct kap_process_stats *ret)
+void kap_process_read_stats(struct kap_process_stats *ret)
 {
     struct kap_process_stats p = { 0 };
     struct timespec cpu = { 0 };
     read_memory(&p);
     read_stat(&p);
-    read_files(&p);
+    count_open_files(&p);
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
     p.cpu_s = (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9;
     *ret = p;

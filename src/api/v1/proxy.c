@@ -6,15 +6,15 @@
 #include "cluster/membership/peers.h"
 #include "stream/engine/engine.h"
 
-static bool passes_on(const struct kap_api *api, const struct kap_request *rq)
+static bool may_forward(const struct kap_api *api, const struct kap_request *rq)
 {
-    return api->proxy && !kap_request_is_inner(rq);
+    return api->proxy && !kap_request_is_from_member(rq);
 }
 
-static void answer_with(struct kap_request *rq, struct kap_api_response *a)
+static void relay_response(struct kap_request *rq, struct kap_api_response *a)
 {
     const char *type = a->content_type[0] ? kap_arena_strdup(kap_request_arena(rq), a->content_type) : NULL;
-    if (a->streams) {
+    if (a->is_streamed) {
         a->stream.content_type = type;
         kap_reply_stream(rq, a->status, &a->stream);
     } else if (a->body.n == 0) {
@@ -32,12 +32,12 @@ bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struc
     kap_uuid member;
     struct kap_api_response a = { 0 };
     struct kap_error err;
-    if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
+    if (!may_forward(api, rq) || kap_engine_is_executing(api->engine, task) ||
         !kap_proxy_find_replica(api->proxy, task, member))
         return false;
     if (kap_proxy_call_member(api->proxy, member, rq, &a, &err) != KAP_OK)
         return false; /* what is known here is the next best */
-    answer_with(rq, &a);
+    relay_response(rq, &a);
     return true;
 }
 
@@ -45,13 +45,13 @@ bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
     struct kap_error err;
-    const size_t n = passes_on(api, rq) ? kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX) : 0;
+    const size_t n = may_forward(api, rq) ? kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX) : 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_api_response a = { 0 };
         if (kap_proxy_call_member(api->proxy, members[i], rq, &a, &err) != KAP_OK)
             continue;
         if (a.status / 100 == 2) {
-            answer_with(rq, &a);
+            relay_response(rq, &a);
             return true;
         }
         kap_buf_done(&a.body);
@@ -66,7 +66,7 @@ void kap_proxy_to_all(const struct kap_api *api, struct kap_request *rq)
 }
 
 /* What stands between the brackets of {"key": [..]}, without blanks around it. */
-static struct kap_str entries_of(struct kap_str body)
+static struct kap_str find_list_entries(struct kap_str body)
 {
     const char *from = memchr(body.p, '[', body.n), *to = from ? memrchr(body.p, ']', body.n) : NULL;
     return to ? kap_str_trim(kap_strn(from + 1, (size_t)(to - from - 1))) : KAP_STR("");
@@ -77,7 +77,7 @@ void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
     KAP_AUTO_BUF struct kap_buf all = { 0 };
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_repeat_on_all(api, rq);
     for (size_t i = 0; i < others.n; i++) {
-        const struct kap_str more = others.v[i].status == 200 ? entries_of(kap_buf_str(&others.v[i].body))
+        const struct kap_str more = others.v[i].status == 200 ? find_list_entries(kap_buf_str(&others.v[i].body))
                                                               : KAP_STR("");
         if (more.n > 0) {
             kap_buf_adds(&all, all.n ? ",\n        " : "");
@@ -94,7 +94,7 @@ void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
     while (head > 0 && (mine.p[head - 1] == ' ' || mine.p[head - 1] == '\n'))
         head--;
     kap_buf_addn(&whole, mine.p, head);
-    kap_buf_adds(&whole, entries_of(mine).n ? ",\n        " : "\n        ");
+    kap_buf_adds(&whole, find_list_entries(mine).n ? ",\n        " : "\n        ");
     kap_buf_add(&whole, kap_buf_str(&all));
     kap_buf_adds(&whole, "\n    ");
     kap_buf_addn(&whole, end, mine.n - (size_t)(end - mine.p));

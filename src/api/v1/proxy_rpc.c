@@ -12,22 +12,22 @@
 
 #include <stdlib.h>
 
-#define CALL_NS (10 * KAP_S)
-#define AGAIN_NS (20 * KAP_MS) /* until a piece is sent again whose client was not ready for it */
-enum { STREAMS_MAX = 64, WAITING_BYTES = 1 << 20 };
+#define CALL_TIMEOUT_NS (10 * KAP_S)
+#define PIECE_RETRY_NS (20 * KAP_MS) /* until a piece is sent again whose client was not ready for it */
+enum { STREAMS_MAX = 64, MAX_BUFFERED_BYTES = 1 << 20 };
 
-struct followed { /* a stream of another member, for a client here */
-    struct followed *next;
+struct incoming_stream { /* a stream of another member, for a client here */
+    struct incoming_stream *next;
     struct kap_proxy *p;
     uint64_t number;
     kap_uuid member;
     struct kap_request *rq;
-    struct kap_buf waiting;
+    struct kap_buf buffered;
     size_t sent;
-    bool ended;
+    bool has_ended;
 };
 
-struct given { /* a stream of this member, for another member */
+struct outgoing_stream { /* a stream of this member, for another member */
     struct kap_proxy *p;
     kap_uuid to;
     uint64_t number;
@@ -40,93 +40,93 @@ struct kap_proxy {
     struct kap_httpd *httpd;
     struct kap_tasks *tasks;
     kap_mutex lock; /* of what follows */
-    pthread_cond_t fewer;
-    struct followed *followed;
-    size_t nfollowed, ngiven, nanswering;
-    bool stopping;
+    pthread_cond_t count_decreased;
+    struct incoming_stream *incoming;
+    size_t nincoming, noutgoing, nserving;
+    bool is_stopping;
 };
 
 /* --- the side of the client --- */
 
-static struct followed *find_followed(struct kap_proxy *p, uint64_t number, struct kap_str member)
+static struct incoming_stream *find_incoming(struct kap_proxy *p, uint64_t number, struct kap_str member)
 {
-    struct followed *f = p->followed;
+    struct incoming_stream *f = p->incoming;
     while (f && !(f->number == number && kap_str_is(member, f->member)))
         f = f->next;
     return f;
 }
 
-static int64_t read_followed(void *ctx, uint64_t offset, char *buf, size_t max)
+static int64_t read_incoming(void *ctx, uint64_t offset, char *buf, size_t max)
 {
-    struct followed *f = ctx;
+    struct incoming_stream *f = ctx;
     kap_lock(&f->p->lock);
-    const size_t n = KAP_MIN(f->waiting.n - f->sent, max);
+    const size_t n = KAP_MIN(f->buffered.n - f->sent, max);
     if (n > 0)
-        memcpy(buf, f->waiting.p + f->sent, n);
+        memcpy(buf, f->buffered.p + f->sent, n);
     f->sent += n;
-    if (f->sent == f->waiting.n) {
-        kap_buf_reset(&f->waiting);
+    if (f->sent == f->buffered.n) {
+        kap_buf_reset(&f->buffered);
         f->sent = 0;
     }
-    const bool ended = f->ended && n == 0;
+    const bool ended = f->has_ended && n == 0;
     kap_unlock(&f->p->lock);
     return ended ? -1 : (int64_t)n;
 }
 
 /* Off the list under the lock, so that no piece wakes a request that is gone. */
-static void done_followed(void *ctx)
+static void close_incoming(void *ctx)
 {
-    struct followed *f = ctx;
+    struct incoming_stream *f = ctx;
     struct kap_proxy *p = f->p;
     kap_lock(&p->lock);
-    struct followed **at = &p->followed;
+    struct incoming_stream **at = &p->incoming;
     while (*at != f)
         at = &(*at)->next;
     *at = f->next;
-    p->nfollowed--;
-    pthread_cond_broadcast(&p->fewer);
+    p->nincoming--;
+    pthread_cond_broadcast(&p->count_decreased);
     kap_unlock(&p->lock);
-    kap_buf_done(&f->waiting);
+    kap_buf_done(&f->buffered);
     kap_free(f);
 }
 
-static struct followed *follow(struct kap_proxy *p, const char *member, struct kap_request *rq)
+static struct incoming_stream *open_incoming(struct kap_proxy *p, const char *member, struct kap_request *rq)
 {
-    struct followed *f = KAP_NEW(struct followed);
-    *f = (struct followed){ .p = p, .number = kap_random_system_seed() | 1, .rq = rq };
+    struct incoming_stream *f = KAP_NEW(struct incoming_stream);
+    *f = (struct incoming_stream){ .p = p, .number = kap_random_system_seed() | 1, .rq = rq };
     memcpy(f->member, member, sizeof f->member);
     kap_lock(&p->lock);
-    const bool room = p->nfollowed < STREAMS_MAX && !p->stopping;
-    if (room) {
-        f->next = p->followed;
-        p->followed = f;
-        p->nfollowed++;
+    const bool is_accepted = p->nincoming < STREAMS_MAX && !p->is_stopping;
+    if (is_accepted) {
+        f->next = p->incoming;
+        p->incoming = f;
+        p->nincoming++;
     }
     kap_unlock(&p->lock);
-    if (room)
+    if (is_accepted)
         return f;
     kap_free(f);
     return NULL;
 }
 
 static enum kap_status on_piece(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
-                                Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+                                Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
     struct kap_proxy *p = ctx;
     const Kap__Rpc__HttpPiece *piece = call->http_piece;
     kap_lock(&p->lock);
-    struct followed *f = piece ? find_followed(p, piece->stream, from) : NULL;
-    const bool room = f && f->waiting.n - f->sent < WAITING_BYTES;
-    if (room)
-        kap_buf_add(&f->waiting, kap_pb_str(piece->data));
+    struct incoming_stream *f = piece ? find_incoming(p, piece->stream, from) : NULL;
+    const bool has_space = f && f->buffered.n - f->sent < MAX_BUFFERED_BYTES;
+    if (has_space)
+        kap_buf_add(&f->buffered, kap_pb_str(piece->data));
     if (f) {
-        f->ended = f->ended || piece->last;
+        f->has_ended = f->has_ended || piece->last;
         kap_stream_wake(f->rq);
     }
     kap_unlock(&p->lock);
     if (!f)
         return kap_fail(err, KAP_ENOTFOUND, "the reader has closed the connection");
-    return room ? KAP_OK : kap_fail(err, KAP_ELIMIT, "the reader is behind");
+    return has_space ? KAP_OK : kap_fail(err, KAP_ELIMIT, "the reader is behind");
 }
 
 void kap_proxy_members_changed(struct kap_proxy *p)
@@ -134,33 +134,35 @@ void kap_proxy_members_changed(struct kap_proxy *p)
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(p->peers, peers, KAP_COUNT(peers));
     kap_lock(&p->lock);
-    for (struct followed *f = p->followed; f; f = f->next) {
-        bool there = false;
+    for (struct incoming_stream *f = p->incoming; f; f = f->next) {
+        bool is_connected = false;
         for (size_t i = 0; i < n; i++)
-            there = there || (peers[i].linked && strcmp(peers[i].id, f->member) == 0);
-        if (there || f->ended)
+            is_connected = is_connected || (peers[i].is_linked && strcmp(peers[i].id, f->member) == 0);
+        if (is_connected || f->has_ended)
             continue;
-        f->ended = true;
+        f->has_ended = true;
         kap_stream_wake(f->rq);
     }
     kap_unlock(&p->lock);
 }
 
-static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, struct kap_api_response *ret)
+static void copy_response(const Kap__Rpc__HttpAnswer *from, struct incoming_stream *f, struct kap_api_response *ret)
 {
     ret->status = (int)from->status;
     const size_t n = KAP_MIN(from->content_type.len, sizeof ret->content_type - 1);
     if (n > 0)
         memcpy(ret->content_type, from->content_type.data, n);
     kap_buf_add(&ret->body, kap_pb_str(from->body));
-    ret->streams = from->streams && f;
-    if (ret->streams)
-        ret->stream = (struct kap_stream){ .ctx = f, .size = UINT64_MAX, .read = read_followed, .done = done_followed };
+    ret->is_streamed = from->streams && f;
+    if (ret->is_streamed)
+        ret->stream = (struct kap_stream){
+            .ctx = f, .size = UINT64_MAX, .read = read_incoming, .done = close_incoming
+        };
 }
 
 /* `f`: where the pieces of an endless answer go; NULL: none are wanted. */
 static struct kap_peer_request *begin_call(struct kap_proxy *p, const char *member, const struct kap_peer_call *c,
-                                           const struct followed *f)
+                                           const struct incoming_stream *f)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
@@ -171,18 +173,18 @@ static struct kap_peer_request *begin_call(struct kap_proxy *p, const char *memb
     http.body = kap_pb(c->body);
     http.accept = kap_pb(c->accept);
     http.stream = f ? f->number : 0;
-    return kap_peers_begin(p->peers, member, &call, CALL_NS);
+    return kap_peers_begin(p->peers, member, &call, CALL_TIMEOUT_NS);
 }
 
-static enum kap_status end_call(struct kap_peer_request *asking, const char *member, struct followed *f,
+static enum kap_status end_call(struct kap_peer_request *request, const char *member, struct incoming_stream *f,
                                 struct kap_api_response *ret, struct kap_error *err)
 {
-    Kap__Rpc__PeerAnswer *answer;
-    KAP_TRY(kap_peers_end(asking, &answer, err));
-    const bool has_http = answer->http != NULL;
+    Kap__Rpc__PeerAnswer *response;
+    KAP_TRY(kap_peers_end(request, &response, err));
+    const bool has_http = response->http != NULL;
     if (has_http)
-        take_answer(answer->http, f, ret);
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+        copy_response(response->http, f, ret);
+    kap__rpc__peer_answer__free_unpacked(response, NULL);
     return has_http ? KAP_OK : kap_fail(err, KAP_EIO, "member %s did not answer the request", member);
 }
 
@@ -192,24 +194,24 @@ enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, s
     const char *accept = kap_request_header(rq, "Accept");
     const struct kap_peer_call call = { kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
                                         kap_request_body(rq), kap_str(accept ? accept : "") };
-    struct followed *f = follow(p, member, rq);
+    struct incoming_stream *f = open_incoming(p, member, rq);
     const enum kap_status st = end_call(begin_call(p, member, &call, f), member, f, ret, err);
-    if (f && !ret->streams)
-        done_followed(f);
+    if (f && !ret->is_streamed)
+        close_incoming(f);
     return st;
 }
 
-void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_responses *ret)
+void kap_proxy_call_all_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_responses *ret)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
-    struct kap_peer_request *askings[KAP_MEMBERS_MAX];
+    struct kap_peer_request *requests[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list_reachable(p->peers, members, KAP_MEMBERS_MAX);
     *ret = (struct kap_member_responses){ KAP_ARRAY(struct kap_member_response, n + 1), n };
     for (size_t i = 0; i < n; i++)
-        askings[i] = begin_call(p, members[i], call, NULL);
+        requests[i] = begin_call(p, members[i], call, NULL);
     for (size_t i = 0; i < n; i++) {
         struct kap_api_response a = { 0 };
-        (void)end_call(askings[i], members[i], NULL, &a, &ret->v[i].err);
+        (void)end_call(requests[i], members[i], NULL, &a, &ret->v[i].err);
         memcpy(ret->v[i].member, members[i], sizeof members[i]);
         ret->v[i].status = a.status;
         ret->v[i].body = a.body;
@@ -219,130 +221,130 @@ void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call
 bool kap_proxy_find_replica(struct kap_proxy *p, struct kap_str task, kap_uuid ret_member)
 {
     const int64_t run_ns = kap_tasks_enabled_run(p->tasks, task);
-    kap_peers_meet(p->peers);
-    return run_ns != 0 && kap_transfer_who_runs(p->state_transfer, task, run_ns, ret_member);
+    kap_peers_await_links(p->peers);
+    return run_ns != 0 && kap_transfer_find_replica(p->state_transfer, task, run_ns, ret_member);
 }
 
 size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena, struct kap_str **ret)
 {
-    kap_peers_meet(p->peers);
-    return kap_transfer_elsewhere(p->state_transfer, arena, ret);
+    kap_peers_await_links(p->peers);
+    return kap_transfer_list_remote_tasks(p->state_transfer, arena, ret);
 }
 
 /* --- the side that answers --- */
 
-static enum kap_status send_piece(struct given *g, struct kap_str data, bool last)
+static enum kap_status send_piece(struct outgoing_stream *g, struct kap_str data, bool last)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__HttpPiece piece = KAP__RPC__HTTP_PIECE__INIT;
-    Kap__Rpc__PeerAnswer *answer;
+    Kap__Rpc__PeerAnswer *response;
     struct kap_error err;
     call.kind = KAP__RPC__PEER_CALL__KIND__HTTP_PIECE;
     call.http_piece = &piece;
     piece.stream = g->number;
     piece.data = kap_pb(data);
     piece.last = last;
-    KAP_TRY(kap_peers_call(g->p->peers, g->to, &call, CALL_NS, &answer, &err));
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    KAP_TRY(kap_peers_call(g->p->peers, g->to, &call, CALL_TIMEOUT_NS, &response, &err));
+    kap__rpc__peer_answer__free_unpacked(response, NULL);
     return KAP_OK;
 }
 
 /* It waits for a slow client, as the result of a backtest is of no use with a gap. */
-static bool give_piece(void *ctx, struct kap_str data)
+static bool send_piece_with_retry(void *ctx, struct kap_str data)
 {
-    struct given *g = ctx;
-    for (;; kap_sleep(AGAIN_NS)) {
+    struct outgoing_stream *g = ctx;
+    for (;; kap_sleep(PIECE_RETRY_NS)) {
         kap_lock(&g->p->lock);
-        const bool go_on = !g->p->stopping;
+        const bool is_running = !g->p->is_stopping;
         kap_unlock(&g->p->lock);
-        const enum kap_status st = go_on ? send_piece(g, data, false) : KAP_ESTATE;
+        const enum kap_status st = is_running ? send_piece(g, data, false) : KAP_ESTATE;
         if (st != KAP_ELIMIT)
             return st == KAP_OK;
     }
 }
 
-static void give_up(struct given *g)
+static void close_outgoing(struct outgoing_stream *g)
 {
     struct kap_proxy *p = g->p;
-    kap_inner_end(g->rq);
+    kap_peer_call_end(g->rq);
     kap_free(g);
     kap_lock(&p->lock);
-    p->ngiven--;
-    pthread_cond_broadcast(&p->fewer);
+    p->noutgoing--;
+    pthread_cond_broadcast(&p->count_decreased);
     kap_unlock(&p->lock);
 }
 
-static void give(void *arg)
+static void run_outgoing(void *arg)
 {
-    struct given *g = arg;
-    kap_inner_pump(g->rq, give_piece, g);
+    struct outgoing_stream *g = arg;
+    kap_peer_call_read_stream(g->rq, send_piece_with_retry, g);
     (void)send_piece(g, KAP_STR(""), true);
-    give_up(g);
+    close_outgoing(g);
 }
 
 /* The request is the new thread's, or ended here. */
-static bool start_giving(struct kap_proxy *p, struct kap_str to, uint64_t number, struct kap_request *rq)
+static bool start_outgoing(struct kap_proxy *p, struct kap_str to, uint64_t number, struct kap_request *rq)
 {
-    struct given *g = KAP_NEW(struct given);
-    *g = (struct given){ .p = p, .number = number, .rq = rq };
+    struct outgoing_stream *g = KAP_NEW(struct outgoing_stream);
+    *g = (struct outgoing_stream){ .p = p, .number = number, .rq = rq };
     memcpy(g->to, to.p, KAP_MIN(to.n, (size_t)KAP_UUID_LEN));
     kap_lock(&p->lock);
-    const bool room = p->ngiven < STREAMS_MAX && !p->stopping && number != 0;
-    p->ngiven++;
+    const bool is_accepted = p->noutgoing < STREAMS_MAX && !p->is_stopping && number != 0;
+    p->noutgoing++;
     kap_unlock(&p->lock);
-    if (room && kap_run_in_background("peer stream", give, g))
+    if (is_accepted && kap_run_in_background("peer stream", run_outgoing, g))
         return true;
-    give_up(g);
+    close_outgoing(g);
     return false;
 }
 
-static bool begin_answer(struct kap_proxy *p)
+static bool begin_serving(struct kap_proxy *p)
 {
     kap_lock(&p->lock);
-    const bool go_on = p->httpd && !p->stopping;
-    p->nanswering += go_on;
+    const bool is_ready = p->httpd && !p->is_stopping;
+    p->nserving += is_ready;
     kap_unlock(&p->lock);
-    return go_on;
+    return is_ready;
 }
 
-static void end_answer(struct kap_proxy *p)
+static void end_serving(struct kap_proxy *p)
 {
     kap_lock(&p->lock);
-    p->nanswering--;
-    pthread_cond_broadcast(&p->fewer);
+    p->nserving--;
+    pthread_cond_broadcast(&p->count_decreased);
     kap_unlock(&p->lock);
 }
 
-static enum kap_status answer_http(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+static enum kap_status serve_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
     struct kap_proxy *p = ctx;
-    const struct kap_peer_call inner = { .method = kap_pb_str(call->http->method),
-                                         .target = kap_pb_str(call->http->target),
-                                         .body = kap_pb_str(call->http->body),
-                                         .accept = kap_pb_str(call->http->accept) };
-    struct kap_request *rq = kap_inner_begin(p->httpd, &inner);
+    const struct kap_peer_call peer_call = { .method = kap_pb_str(call->http->method),
+                                             .target = kap_pb_str(call->http->target),
+                                             .body = kap_pb_str(call->http->body),
+                                             .accept = kap_pb_str(call->http->accept) };
+    struct kap_request *rq = kap_peer_call_run(p->httpd, &peer_call);
     Kap__Rpc__HttpAnswer *http = KAP_ARENA_NEW(arena, Kap__Rpc__HttpAnswer);
     *http = (Kap__Rpc__HttpAnswer)KAP__RPC__HTTP_ANSWER__INIT;
-    http->status = (uint32_t)kap_inner_status(rq);
-    http->content_type = kap_pb(kap_arena_str(arena, kap_str(kap_inner_content_type(rq))));
-    answer->http = http;
-    if (kap_inner_streams(rq)) {
+    http->status = (uint32_t)kap_peer_call_get_status(rq);
+    http->content_type = kap_pb(kap_arena_str(arena, kap_str(kap_peer_call_get_content_type(rq))));
+    response->http = http;
+    if (kap_peer_call_has_stream(rq)) {
         http->streams = true;
-        return start_giving(p, from, call->http->stream, rq) ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many streams");
+        return start_outgoing(p, from, call->http->stream, rq) ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many streams");
     }
-    http->body = kap_pb(kap_arena_str(arena, kap_inner_body(rq)));
-    kap_inner_end(rq);
+    http->body = kap_pb(kap_arena_str(arena, kap_peer_call_get_body(rq)));
+    kap_peer_call_end(rq);
     return KAP_OK;
 }
 
 static enum kap_status on_http(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
-                               Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+                               Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
-    if (!call->http || !begin_answer(ctx))
+    if (!call->http || !begin_serving(ctx))
         return kap_fail(err, KAP_ESTATE, "not ready for requests");
-    const enum kap_status st = answer_http(ctx, from, call, arena, answer, err);
-    end_answer(ctx);
+    const enum kap_status st = serve_request(ctx, from, call, arena, response, err);
+    end_serving(ctx);
     return st;
 }
 
@@ -354,7 +356,7 @@ struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_transfer *st
     p->peers = peers;
     p->state_transfer = state_transfer;
     kap_mutex_init(&p->lock, "api/v1/proxy_rpc");
-    pthread_cond_init(&p->fewer, NULL);
+    pthread_cond_init(&p->count_decreased, NULL);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP, on_http, p);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP_PIECE, on_piece, p);
     return p;
@@ -369,13 +371,13 @@ void kap_proxy_attach(struct kap_proxy *p, struct kap_httpd *httpd, struct kap_t
 void kap_proxy_stop(struct kap_proxy *p)
 {
     kap_lock(&p->lock);
-    p->stopping = true;
-    for (struct followed *f = p->followed; f; f = f->next) {
-        f->ended = true;
+    p->is_stopping = true;
+    for (struct incoming_stream *f = p->incoming; f; f = f->next) {
+        f->has_ended = true;
         kap_stream_wake(f->rq);
     }
-    while (p->ngiven + p->nanswering > 0)
-        kap_cond_wait(&p->fewer, &p->lock);
+    while (p->noutgoing + p->nserving > 0)
+        kap_cond_wait(&p->count_decreased, &p->lock);
     kap_unlock(&p->lock);
 }
 
@@ -384,6 +386,6 @@ void kap_proxy_free(struct kap_proxy *p)
     if (!p)
         return;
     kap_mutex_destroy(&p->lock);
-    pthread_cond_destroy(&p->fewer);
+    pthread_cond_destroy(&p->count_decreased);
     kap_free(p);
 }

@@ -21,7 +21,7 @@ struct kap_api_response {
     int status;
     char content_type[128];
     struct kap_buf body; /* owned */
-    bool streams;        /* instead of a body: */
+    bool is_streamed;    /* instead of a body: */
     struct kap_stream stream;
 };
 
@@ -37,6 +37,7 @@ size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena,
 /* Has a member answer a request. */
 enum kap_status kap_proxy_call_member(struct kap_proxy *p, const char *member, struct kap_request *rq,
                                       struct kap_api_response *ret, struct kap_error *err);
-void kap_proxy_ask_members(struct kap_proxy *p, const struct kap_peer_call *call, struct kap_member_responses *ret);
+void kap_proxy_call_all_members(struct kap_proxy *p, const struct kap_peer_call *call,
+                                struct kap_member_responses *ret);
 
 #endif

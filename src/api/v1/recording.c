@@ -11,7 +11,7 @@ json_t *kap_body_object(struct kap_request *rq)
     json_decref(root);
     kap_buf_reset(kap_request_out(rq));
     KAP_AUTO_BUF struct kap_buf why = { 0 };
-    kap_json_problem(body, &why);
+    kap_json_describe_error(body, &why);
     kap_reply_error(rq, 400, "%s", why.p);
     return NULL;
 }
@@ -38,9 +38,11 @@ bool kap_body_time(struct kap_request *rq, const json_t *root, const char *key, 
     return false;
 }
 
-bool kap_list_query(struct kap_request *rq, struct kap_list_query *ret)
+bool kap_list_query_read(struct kap_request *rq, struct kap_list_query *ret)
 {
-    *ret = (struct kap_list_query){ .pattern = kap_request_query(rq, "pattern"), .limit = 100, .id = KAP_STR("id") };
+    *ret = (struct kap_list_query){ .pattern = kap_request_query(rq, "pattern"),
+                                    .limit = 100,
+                                    .id_field = KAP_STR("id") };
     ret->nfields = kap_request_query_all(rq, "fields", &ret->fields);
     return kap_query_int(rq, "offset", &ret->offset) && kap_query_int(rq, "limit", &ret->limit);
 }
@@ -53,8 +55,8 @@ static bool has_field(const struct kap_list_query *q, struct kap_str name)
     return false;
 }
 
-static bool put_entry(struct kap_json *j, const struct kap_list_query *q, const struct kap_str *fields, size_t n,
-                      const void *entry, kap_entry_field_fn field, struct kap_str *ret_unknown)
+static bool write_entry(struct kap_json *j, const struct kap_list_query *q, const struct kap_str *fields, size_t n,
+                        const void *entry, kap_entry_field_fn field, struct kap_str *ret_unknown)
 {
     kap_json_object(j);
     for (size_t i = 0; i < n; i++) {
@@ -64,8 +66,8 @@ static bool put_entry(struct kap_json *j, const struct kap_list_query *q, const 
         }
     }
     if (fields == q->fields) {
-        if (!has_field(q, q->id))
-            (void)field(j, entry, q->id);
+        if (!has_field(q, q->id_field))
+            (void)field(j, entry, q->id_field);
         if (!has_field(q, KAP_STR("link")))
             (void)field(j, entry, KAP_STR("link"));
     }
@@ -86,7 +88,7 @@ void kap_reply_list(struct kap_request *rq, const char *key, const struct kap_li
     kap_json_array(&j);
     for (size_t i = 0; i < n; i++) {
         struct kap_str unknown;
-        if (put_entry(&j, q, fields, nfields, (const char *)entries + i * entry_size, field, &unknown))
+        if (write_entry(&j, q, fields, nfields, (const char *)entries + i * entry_size, field, &unknown))
             continue;
         KAP_AUTO_BUF struct kap_buf quoted = { 0 };
         kap_buf_addq(&quoted, unknown);

@@ -19,9 +19,9 @@ struct kap_list_query {
     int64_t offset, limit;
     const struct kap_str *fields;
     size_t nfields;
-    struct kap_str id; /* "id": the field that is always shown, with the link */
+    struct kap_str id_field; /* "id": the field that is always shown, with the link */
 };
-bool kap_list_query(struct kap_request *rq, struct kap_list_query *ret);
+bool kap_list_query_read(struct kap_request *rq, struct kap_list_query *ret);
 /* Writes one member of an entry; false: there is no such field. */
 typedef bool (*kap_entry_field_fn)(struct kap_json *j, const void *entry, struct kap_str field);
 /* {"KEY": [..]} with the fields asked for. */

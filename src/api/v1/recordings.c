@@ -9,7 +9,7 @@ static const struct kap_str all_fields[] = {
     { "date", 4 }, { "error", 5 }, { "status", 6 }, { "progress", 8 },
 };
 
-static bool put_field(struct kap_json *j, const void *entry, struct kap_str field)
+static bool write_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_recording *rec = entry;
     if (kap_str_is(field, "link")) {
@@ -44,15 +44,15 @@ static void list_recordings(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_list_query q;
     size_t n;
-    if (!kap_list_query(rq, &q))
+    if (!kap_list_query_read(rq, &q))
         return;
     const struct kap_recording *list = kap_recording_list(api->replays, q.pattern, q.offset, q.limit,
                                                           kap_request_arena(rq), &n);
-    kap_reply_list(rq, "recordings", &q, all_fields, KAP_COUNT(all_fields), list, sizeof *list, n, put_field);
+    kap_reply_list(rq, "recordings", &q, all_fields, KAP_COUNT(all_fields), list, sizeof *list, n, write_field);
     kap_proxy_append_lists(api, rq);
 }
 
-static bool has_id(struct kap_request *rq)
+static bool require_id(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n)
         return true;
@@ -65,11 +65,11 @@ static void show_recording(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_recording rec;
     struct kap_error err;
-    if (!has_id(rq))
+    if (!require_id(rq))
         return;
     if (kap_recording_get(api->replays, kap_request_tail(rq), kap_request_arena(rq), &rec, &err) == KAP_OK)
         kap_reply_entry(rq, rec.status == KAP_RUN_RUNNING ? 202 : 200, all_fields, KAP_COUNT(all_fields), &rec,
-                        put_field);
+                        write_field);
     else if (!kap_proxy_to_any(api, rq))
         kap_reply_error(rq, 500, "error finding recording: %s", err.msg);
 }
@@ -78,7 +78,7 @@ static void delete_recording(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (!has_id(rq))
+    if (!require_id(rq))
         return;
     kap_proxy_to_all(api, rq);
     if (kap_recording_delete(api->replays, kap_request_tail(rq), &err) == KAP_OK)
@@ -87,8 +87,8 @@ static void delete_recording(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 500, "%s", err.msg);
 }
 
-static void record(const struct kap_api *api, struct kap_request *rq, struct kap_record_request *what,
-                   const json_t *body)
+static void start_recording(const struct kap_api *api, struct kap_request *rq, struct kap_record_request *what,
+                            const json_t *body)
 {
     struct kap_recording rec;
     struct kap_error err;
@@ -98,9 +98,9 @@ static void record(const struct kap_api *api, struct kap_request *rq, struct kap
         return; /* where its points go */
     if (!kap_body_time(rq, body, "start", &what->start_ns) || !kap_body_time(rq, body, "stop", &what->stop_ns))
         return;
-    const enum kap_status st = kap_record(api->replays, what, kap_request_arena(rq), &rec, &err);
+    const enum kap_status st = kap_recording_start(api->replays, what, kap_request_arena(rq), &rec, &err);
     if (st == KAP_OK)
-        kap_reply_entry(rq, 201, all_fields, KAP_COUNT(all_fields), &rec, put_field);
+        kap_reply_entry(rq, 201, all_fields, KAP_COUNT(all_fields), &rec, write_field);
     else
         kap_reply_error(rq, st == KAP_EEXIST ? 500 : kap_api_http_status(st), "%s", err.msg);
 }
@@ -109,7 +109,7 @@ static void record_stream(void *ctx, struct kap_request *rq)
 {
     json_t *body = kap_body_object(rq);
     if (body)
-        record(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_STREAM }, body);
+        start_recording(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_STREAM }, body);
     json_decref(body);
 }
 
@@ -117,7 +117,7 @@ static void record_batch(void *ctx, struct kap_request *rq)
 {
     json_t *body = kap_body_object(rq);
     if (body)
-        record(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_BATCH }, body);
+        start_recording(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_BATCH }, body);
     json_decref(body);
 }
 
@@ -132,7 +132,7 @@ static void record_query(void *ctx, struct kap_request *rq)
     const struct kap_str type = kap_body_str(body, "type");
     what.type = kap_str_is(type, "batch") ? KAP_TASK_BATCH : KAP_TASK_STREAM;
     if (type.n == 0 || kap_str_is(type, "stream") || kap_str_is(type, "batch"))
-        record(ctx, rq, &what, body);
+        start_recording(ctx, rq, &what, body);
     else
         kap_reply_error(rq, 400, "unknown TaskType %.*s", KAP_STR_ARG(type));
     json_decref(body);

@@ -4,16 +4,16 @@
 
 #include "base/mem.h"
 
-static const struct kap_str all_fields[] = {
+static const struct kap_str list_fields[] = {
     { "link", 4 },  { "id", 2 },   { "recording", 9 }, { "task", 4 },   { "recording-time", 14 },
     { "clock", 5 }, { "date", 4 }, { "error", 5 },     { "status", 6 }, { "progress", 8 },
 };
-static const struct kap_str shown_fields[] = {
+static const struct kap_str detail_fields[] = {
     { "link", 4 }, { "id", 2 },    { "recording", 9 }, { "task", 4 },     { "recording-time", 14 }, { "clock", 5 },
     { "date", 4 }, { "error", 5 }, { "status", 6 },    { "progress", 8 }, { "stats", 5 },
 };
 
-static void put_value(struct kap_json *j, const struct kap_replay *rep, struct kap_str field)
+static void write_value(struct kap_json *j, const struct kap_replay *rep, struct kap_str field)
 {
     if (kap_str_is(field, "id"))
         kap_json_str(j, rep->id);
@@ -37,7 +37,7 @@ static void put_value(struct kap_json *j, const struct kap_replay *rep, struct k
         kap_json_raw(j, rep->stats.n ? rep->stats : KAP_STR("{}"));
 }
 
-static bool put_shown(struct kap_json *j, const void *entry, struct kap_str field)
+static bool write_detail_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_replay *rep = entry;
     if (kap_str_is(field, "link")) {
@@ -45,15 +45,15 @@ static bool put_shown(struct kap_json *j, const void *entry, struct kap_str fiel
         return true;
     }
     kap_json_keyn(j, field);
-    put_value(j, rep, field);
+    write_value(j, rep, field);
     return true;
 }
 
-static bool put_field(struct kap_json *j, const void *entry, struct kap_str field)
+static bool write_list_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
-    for (size_t i = 0; i < KAP_COUNT(all_fields); i++)
-        if (kap_str_eq(field, all_fields[i]))
-            return put_shown(j, entry, field);
+    for (size_t i = 0; i < KAP_COUNT(list_fields); i++)
+        if (kap_str_eq(field, list_fields[i]))
+            return write_detail_field(j, entry, field);
     return false;
 }
 
@@ -62,15 +62,15 @@ static void list_replays(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_list_query q;
     size_t n;
-    if (!kap_list_query(rq, &q))
+    if (!kap_list_query_read(rq, &q))
         return;
     const struct kap_replay *list = kap_replay_list(api->replays, q.pattern, q.offset, q.limit, kap_request_arena(rq),
                                                     &n);
-    kap_reply_list(rq, "replays", &q, all_fields, KAP_COUNT(all_fields), list, sizeof *list, n, put_field);
+    kap_reply_list(rq, "replays", &q, list_fields, KAP_COUNT(list_fields), list, sizeof *list, n, write_list_field);
     kap_proxy_append_lists(api, rq);
 }
 
-static bool has_id(struct kap_request *rq)
+static bool require_id(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n)
         return true;
@@ -83,11 +83,11 @@ static void show_replay(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_replay rep;
     struct kap_error err;
-    if (!has_id(rq))
+    if (!require_id(rq))
         return;
     if (kap_replay_get(api->replays, kap_request_tail(rq), kap_request_arena(rq), &rep, &err) == KAP_OK)
-        kap_reply_entry(rq, rep.status == KAP_RUN_RUNNING ? 202 : 200, shown_fields, KAP_COUNT(shown_fields), &rep,
-                        put_shown);
+        kap_reply_entry(rq, rep.status == KAP_RUN_RUNNING ? 202 : 200, detail_fields, KAP_COUNT(detail_fields), &rep,
+                        write_detail_field);
     else if (!kap_proxy_to_any(api, rq))
         kap_reply_error(rq, 404, "could not find replay: %s", err.msg);
 }
@@ -96,7 +96,7 @@ static void delete_replay(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (!has_id(rq))
+    if (!require_id(rq))
         return;
     kap_proxy_to_all(api, rq);
     if (kap_replay_delete(api->replays, kap_request_tail(rq), &err) == KAP_OK)
@@ -105,8 +105,8 @@ static void delete_replay(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 500, "%s", err.msg);
 }
 
-static void replay(const struct kap_api *api, struct kap_request *rq, struct kap_replay_request *what,
-                   const json_t *body)
+static void start_replay(const struct kap_api *api, struct kap_request *rq, struct kap_replay_request *what,
+                         const json_t *body)
 {
     struct kap_replay rep;
     struct kap_error err;
@@ -123,7 +123,7 @@ static void replay(const struct kap_api *api, struct kap_request *rq, struct kap
         return;
     const enum kap_status st = kap_replay_start(api->replays, what, kap_request_arena(rq), &rep, &err);
     if (st == KAP_OK)
-        kap_reply_entry(rq, 201, shown_fields, KAP_COUNT(shown_fields), &rep, put_shown);
+        kap_reply_entry(rq, 201, detail_fields, KAP_COUNT(detail_fields), &rep, write_detail_field);
     else
         kap_reply_error(rq, st == KAP_EEXIST ? 500 : kap_api_http_status(st), "%s", err.msg);
 }
@@ -135,10 +135,10 @@ static void replay_recording(void *ctx, struct kap_request *rq)
     struct kap_recording rec;
     struct kap_error err;
     const struct kap_api *api = ctx;
-    const bool here = body &&
-                      kap_recording_get(api->replays, what.recording, kap_request_arena(rq), &rec, &err) == KAP_OK;
-    if (body && (here || !kap_proxy_to_any(api, rq))) /* where the recording is */
-        replay(ctx, rq, &what, body);
+    const bool is_local = body &&
+                          kap_recording_get(api->replays, what.recording, kap_request_arena(rq), &rec, &err) == KAP_OK;
+    if (body && (is_local || !kap_proxy_to_any(api, rq))) /* where the recording is */
+        start_replay(ctx, rq, &what, body);
     json_decref(body);
 }
 
@@ -147,7 +147,7 @@ static void replay_batch(void *ctx, struct kap_request *rq)
     json_t *body = kap_body_object(rq);
     struct kap_replay_request what = { .kind = KAP_REPLAY_BATCH };
     if (body)
-        replay(ctx, rq, &what, body);
+        start_replay(ctx, rq, &what, body);
     json_decref(body);
 }
 
@@ -158,7 +158,7 @@ static void replay_query(void *ctx, struct kap_request *rq)
                                        .query = kap_body_str(body, "query"),
                                        .cluster = kap_body_str(body, "cluster") };
     if (body)
-        replay(ctx, rq, &what, body);
+        start_replay(ctx, rq, &what, body);
     json_decref(body);
 }
 

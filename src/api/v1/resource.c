@@ -28,7 +28,7 @@ void kap_reply_failure(struct kap_request *rq, enum kap_status st, const struct 
 }
 
 /* A word that begins like null, true or false and continues differently. */
-static bool misspelt_literal(struct kap_str s, struct kap_buf *out)
+static bool describe_bad_literal(struct kap_str s, struct kap_buf *out)
 {
     static const char *const words[] = { "null", "true", "false" };
     for (size_t w = 0; w < KAP_COUNT(words); w++) {
@@ -48,7 +48,7 @@ static bool misspelt_literal(struct kap_str s, struct kap_buf *out)
     return false;
 }
 
-static bool ends_early(struct kap_str s)
+static bool is_truncated(struct kap_str s)
 {
     json_error_t why;
     json_t *root = json_loadb(s.p, s.n, JSON_ALLOW_NUL | JSON_DECODE_ANY, &why);
@@ -56,7 +56,7 @@ static bool ends_early(struct kap_str s)
     return root == NULL && json_error_code(&why) == json_error_premature_end_of_input;
 }
 
-static bool has_null(struct kap_str s)
+static bool has_nul_character(struct kap_str s)
 {
     json_error_t why;
     json_t *root = json_loadb(s.p, s.n, JSON_DECODE_ANY, &why);
@@ -64,23 +64,23 @@ static bool has_null(struct kap_str s)
     return root == NULL && json_error_code(&why) == json_error_null_character;
 }
 
-void kap_json_problem(struct kap_str text, struct kap_buf *out)
+void kap_json_describe_error(struct kap_str text, struct kap_buf *out)
 {
     const struct kap_str s = kap_str_trim(text);
     if (s.n == 0) {
         kap_buf_adds(out, "EOF");
         return;
     }
-    if (misspelt_literal(s, out))
+    if (describe_bad_literal(s, out))
         return;
-    if (has_null(s)) {
+    if (has_nul_character(s)) {
         kap_buf_adds(out, "a text has a null character (\\u0000)");
         return;
     }
     if (s.p[0] == '\0' || strchr("{[\"-0123456789ntf", s.p[0]) == NULL)
         kap_buf_addf(out, "invalid character '%c' looking for beginning of value", s.p[0]);
     else
-        kap_buf_adds(out, ends_early(s) ? "unexpected EOF" : "the value is malformed or of a wrong kind");
+        kap_buf_adds(out, is_truncated(s) ? "unexpected EOF" : "the value is malformed or of a wrong kind");
 }
 
 void kap_reply_json(struct kap_request *rq, struct kap_json *j)
@@ -132,13 +132,13 @@ bool kap_query_int(struct kap_request *rq, const char *name, int64_t *ret)
     return false;
 }
 
-bool kap_query_count(struct kap_request *rq, const char *name, size_t most, size_t *ret)
+bool kap_query_count(struct kap_request *rq, const char *name, size_t max, size_t *ret)
 {
     int64_t n = (int64_t)*ret;
     if (!kap_query_int(rq, name, &n))
         return false;
-    if (n < 0 || (uint64_t)n > most) {
-        kap_reply_error(rq, 400, "%s must be from 0 to %zu", name, most);
+    if (n < 0 || (uint64_t)n > max) {
+        kap_reply_error(rq, 400, "%s must be from 0 to %zu", name, max);
         return false;
     }
     *ret = (size_t)n;
@@ -155,9 +155,9 @@ bool kap_query_time(struct kap_request *rq, const char *name, int64_t *ret_ns)
     return false;
 }
 
-bool kap_query_page(struct kap_request *rq, size_t most_offset, size_t most_limit, size_t *offset, size_t *limit)
+bool kap_query_page(struct kap_request *rq, size_t max_offset, size_t max_limit, size_t *offset, size_t *limit)
 {
-    return kap_query_count(rq, "offset", most_offset, offset) && kap_query_count(rq, "limit", most_limit, limit);
+    return kap_query_count(rq, "offset", max_offset, offset) && kap_query_count(rq, "limit", max_limit, limit);
 }
 
 bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns)

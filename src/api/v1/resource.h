@@ -21,7 +21,7 @@ int kap_api_http_status(enum kap_status st);
 void kap_reply_failure(struct kap_request *rq, enum kap_status st, const struct kap_error *err);
 /* What Go's decoder says about a text that is no JSON: "invalid character 'b' looking for beginning of
  * value". */
-void kap_json_problem(struct kap_str text, struct kap_buf *out);
+void kap_json_describe_error(struct kap_str text, struct kap_buf *out);
 /* Starts an indented JSON answer; finish with kap_reply_body(). */
 void kap_reply_json(struct kap_request *rq, struct kap_json *j);
 /* "link": {"rel": REL, "href": HREF} under `key`. */
@@ -33,9 +33,9 @@ struct kap_str kap_request_form(struct kap_request *rq, const char *name);
 /* An integer parameter; answers 400 and returns false when it is none. */
 bool kap_query_int(struct kap_request *rq, const char *name, int64_t *ret);
 /* The next three also answer 400 and return false for a bad value. A parameter that is missing leaves its output as it is. */
-bool kap_query_count(struct kap_request *rq, const char *name, size_t most, size_t *ret);
+bool kap_query_count(struct kap_request *rq, const char *name, size_t max, size_t *ret);
 bool kap_query_time(struct kap_request *rq, const char *name, int64_t *ret_ns);
-bool kap_query_page(struct kap_request *rq, size_t most_offset, size_t most_limit, size_t *offset, size_t *limit);
+bool kap_query_page(struct kap_request *rq, size_t max_offset, size_t max_limit, size_t *offset, size_t *limit);
 /* The parameters from and to. Without them the range is open, and begins 24 hours ago. */
 bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns);
 /* A parameter that must be empty or one of two words; answers 400 and returns false when it is another. */

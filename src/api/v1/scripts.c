@@ -9,12 +9,12 @@
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 
-struct checking {
+struct script_check {
     struct kap_str script;
     struct kap_json *j;
 };
 
-static struct kap_str line_at(struct kap_str script, int line)
+static struct kap_str get_line(struct kap_str script, int line)
 {
     const char *end;
     while (--line > 0 && (end = memchr(script.p, '\n', script.n)) != NULL)
@@ -24,7 +24,7 @@ static struct kap_str line_at(struct kap_str script, int line)
 }
 
 /* Editors count UTF-16 code units: those of 4 bytes in UTF-8 are two. */
-static int64_t units(struct kap_str s)
+static int64_t count_utf16_units(struct kap_str s)
 {
     int64_t n = 0;
     for (size_t i = 0; i < s.n; i++) {
@@ -34,22 +34,22 @@ static int64_t units(struct kap_str s)
     return n;
 }
 
-static void write_place(const struct checking *c, int line, int character, size_t length)
+static void write_position(const struct script_check *c, int line, int character, size_t length)
 {
-    const struct kap_str text = line_at(c->script, line);
+    const struct kap_str text = get_line(c->script, line);
     const size_t from = KAP_MIN((size_t)character - 1, text.n), to = KAP_MIN(from + length, text.n);
     kap_json_member_i64(c->j, "line", line);
-    kap_json_member_i64(c->j, "column", units(kap_strn(text.p, from)) + 1);
-    kap_json_member_i64(c->j, "length", KAP_MAX(units(kap_strn(text.p + from, to - from)), 1));
+    kap_json_member_i64(c->j, "column", count_utf16_units(kap_strn(text.p, from)) + 1);
+    kap_json_member_i64(c->j, "length", KAP_MAX(count_utf16_units(kap_strn(text.p + from, to - from)), 1));
 }
 
-static void write_mistake(const struct checking *c, const char *message, const struct kap_tick_hint *hint)
+static void write_mistake(const struct script_check *c, const char *message, const struct kap_tick_hint *hint)
 {
     struct kap_tick_mistake m;
     kap_tick_find_mistake(c->script, message, hint, &m);
     kap_json_object(c->j);
     if (m.line)
-        write_place(c, m.line, m.character, m.length);
+        write_position(c, m.line, m.character, m.length);
     kap_json_member_cstr(c->j, "message", message);
     if (hint->text[0]) {
         kap_json_member_cstr(c->j, "hint", hint->text);
@@ -65,10 +65,10 @@ static void write_warning(void *ctx, int line, int character, const char *messag
     write_mistake(ctx, message, &(struct kap_tick_hint){ .line = line, .character = character });
 }
 
-static void write_values(const struct checking *c, const struct kap_tick_script *script, struct kap_arena *arena)
+static void write_values(const struct script_check *c, const struct kap_tick_script *script, struct kap_arena *arena)
 {
     const struct kap_tick_value *v;
-    const size_t n = kap_tick_values(script, arena, &v);
+    const size_t n = kap_tick_find_values(script, arena, &v);
     kap_json_key(c->j, "values");
     kap_json_array(c->j);
     for (size_t i = 0; i < n; i++) {
@@ -77,7 +77,7 @@ static void write_values(const struct checking *c, const struct kap_tick_script 
         kap_json_member_str(c->j, "label", v[i].label);
         kap_json_member_cstr(c->j, "type", kap_type_name(v[i].type));
         kap_json_member_str(c->j, "text", v[i].text);
-        write_place(c, v[i].line, v[i].character, v[i].text.n);
+        write_position(c, v[i].line, v[i].character, v[i].text.n);
         kap_json_object_end(c->j);
     }
     kap_json_array_end(c->j);
@@ -110,15 +110,17 @@ static void write_alerts(struct kap_json *j, struct kap_topics *topics, const st
             continue;
         kap_json_object(j);
         kap_json_member_str(j, "topic", kap_alert_topic(n));
-        kap_json_member_u64(j, "handlers", n->nhandlers + (topics ? kap_topics_globals(topics, n, &changes_only) : 0));
+        kap_json_member_u64(j, "handlers",
+                            n->nhandlers + (topics ? kap_topics_count_globals(topics, n, &changes_only) : 0));
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
 }
 
 /* Writes the warnings and the alert nodes; the error is returned. */
-static enum kap_status evaluate(struct checking *c, const struct kap_api *api, struct kap_tick_script *script,
-                                const json_t *body, struct kap_tick_hint *hint, struct kap_error *err)
+static enum kap_status evaluate_script(struct script_check *c, const struct kap_api *api,
+                                       struct kap_tick_script *script, const json_t *body, struct kap_tick_hint *hint,
+                                       struct kap_error *err)
 {
     struct kap_tick_vars vars = { 0 };
     KAP_TRY(kap_tick_vars_from_json(json_object_get(body, "vars"), &vars, err));
@@ -150,12 +152,12 @@ static void check_script(void *ctx, struct kap_request *rq)
     struct kap_error err;
     struct kap_tick_hint hint = { 0 };
     struct kap_tick_script *script = NULL;
-    struct checking c = { .script = kap_body_str(body, "script"), .j = &j };
+    struct script_check c = { .script = kap_body_str(body, "script"), .j = &j };
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     enum kap_status st = kap_tick_parse(c.script, &script, &err);
     if (st == KAP_OK) {
-        st = evaluate(&c, api, script, body, &hint, &err);
+        st = evaluate_script(&c, api, script, body, &hint, &err);
         write_values(&c, script, kap_request_arena(rq));
         write_dbrps(&j, script);
         kap_json_key(&j, "type");
@@ -178,7 +180,7 @@ static void show_words(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_json j;
     kap_json_init(&j, kap_request_out(rq), false);
-    kap_tick_words(kap_tasks_registry(api->tasks), &j);
+    kap_tick_write_vocabulary(kap_tasks_registry(api->tasks), &j);
     kap_reply_header(rq, "Cache-Control", "private, max-age=86400");
     kap_reply_body(rq, 200, NULL);
 }

@@ -19,7 +19,7 @@
 #include <jansson.h>
 
 /* The services that the stock server lists, by name. Tests of those that are not supported report that. */
-static const char *const stock_services[] = {
+static const char *const standard_services[] = {
     "alerta",   "azure",          "consul",     "discord",          "dns",
     "ec2",      "file-discovery", "gce",        "hipchat",          "httppost",
     "influxdb", "kafka",          "kubernetes", "marathon",         "mqtt",
@@ -28,7 +28,7 @@ static const char *const stock_services[] = {
     "slack",    "smtp",           "snmptrap",   "static-discovery", "swarm",
     "talk",     "teams",          "telegram",   "triton",           "victorops",
 };
-static const struct kap_handler_type *type_of(const struct kap_api *api, const char *name)
+static const struct kap_handler_type *find_handler_type(const struct kap_api *api, const char *name)
 {
     for (const struct kap_handler_type *const *t = api->handler_types; *t; t++) {
         if ((*t)->section && strcmp((*t)->section, name) == 0)
@@ -37,25 +37,25 @@ static const struct kap_handler_type *type_of(const struct kap_api *api, const c
     return NULL;
 }
 
-static bool comes_next(const char *name, const char *at, const char *next)
+static bool sorts_between(const char *name, const char *at, const char *next)
 {
     return strcmp(name, at) > 0 && (!next || strcmp(name, next) < 0);
 }
 
 /* The i-th service, in byte order; NULL past the end. Those that the stock server does not have are listed where the
  * configuration has them. */
-static const char *service_at(const struct kap_api *api, size_t i)
+static const char *get_service_at(const struct kap_api *api, size_t i)
 {
     const char *at = "";
     for (size_t rank = 0; rank <= i; rank++) {
         const char *next = NULL;
-        for (size_t k = 0; k < KAP_COUNT(stock_services); k++) {
-            if (comes_next(stock_services[k], at, next))
-                next = stock_services[k];
+        for (size_t k = 0; k < KAP_COUNT(standard_services); k++) {
+            if (sorts_between(standard_services[k], at, next))
+                next = standard_services[k];
         }
         for (const struct kap_handler_type *const *t = api->handler_types; *t; t++) {
-            if ((*t)->tests && comes_next((*t)->section, at, next) &&
-                kap_config_given(kap_overrides_config(api->overrides), (*t)->section))
+            if ((*t)->tests && sorts_between((*t)->section, at, next) &&
+                kap_config_is_given(kap_overrides_config(api->overrides), (*t)->section))
                 next = (*t)->section;
         }
         if (next == NULL)
@@ -68,7 +68,7 @@ static const char *service_at(const struct kap_api *api, size_t i)
 static const char *find_service(const struct kap_api *api, struct kap_str name)
 {
     const char *service;
-    for (size_t i = 0; (service = service_at(api, i)) != NULL; i++) {
+    for (size_t i = 0; (service = get_service_at(api, i)) != NULL; i++) {
         if (kap_str_is(name, service))
             return service;
     }
@@ -77,20 +77,20 @@ static const char *find_service(const struct kap_api *api, struct kap_str name)
 
 /* --- options --- */
 
-static void show_text(struct kap_json *j, struct kap_str text)
+static void write_masked_text(struct kap_json *j, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    kap_config_hide(text, &shown);
+    kap_config_redact_url(text, &shown);
     kap_json_str(j, kap_buf_str(&shown));
 }
 
-static void show_option(struct kap_json *j, const struct kap_prop *p, const void *at)
+static void write_option(struct kap_json *j, const struct kap_prop *p, const void *at)
 {
     switch (p->kind) {
     case KAP_PROP_INT:
     case KAP_PROP_DURATION: kap_json_i64(j, *(const int64_t *)at); break;
     case KAP_PROP_FLOAT: kap_json_f64(j, *(const double *)at); break;
-    case KAP_PROP_STRING: show_text(j, *(const struct kap_str *)at); break;
+    case KAP_PROP_STRING: write_masked_text(j, *(const struct kap_str *)at); break;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG: kap_json_bool(j, *(const bool *)at); break;
     default: {
@@ -101,7 +101,7 @@ static void show_option(struct kap_json *j, const struct kap_prop *p, const void
         }
         kap_json_array(j);
         for (size_t i = 0; i < list->n; i++)
-            show_text(j, list->v[i]);
+            write_masked_text(j, list->v[i]);
         kap_json_array_end(j);
         break;
     }
@@ -117,14 +117,14 @@ static const struct kap_prop *find_option(const struct kap_prop *props, const ch
 }
 
 /* What is tested unless the caller says otherwise: an object. */
-static void show_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type,
-                          bool with_sensitive)
+static void write_handler_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type,
+                                   bool with_sensitive)
 {
     struct kap_handler_env env;
     KAP_AUTO_FREE char *options = kap_calloc(1, type->options_size);
     if (type->init)
         type->init(options);
-    kap_topics_env(api->topics, type, &env);
+    kap_topics_get_env(api->topics, type, &env);
     kap_json_object(j);
     for (const struct kap_handler_test *t = type->tests; t && t->name; t++) {
         const char *option = t->sets ? t->sets : t->name;
@@ -132,15 +132,15 @@ static void show_defaults(struct kap_json *j, const struct kap_api *api, const s
         if (!configured)
             configured = find_option(type->config_props, option);
         const struct kap_prop *own = find_option(type->props, option);
-        if (!configured && own && type->config_name && own->offset == type->named_by)
+        if (!configured && own && type->config_name && own->offset == type->config_name_offset)
             configured = find_option(type->config_props, type->config_name);
         kap_json_key(j, t->name);
         if (t->value)
             kap_json_raw(j, kap_str(t->value));
         else if (configured && env.config && (with_sensitive || !configured->sensitive))
-            show_option(j, configured, (const char *)env.config + configured->offset);
+            write_option(j, configured, (const char *)env.config + configured->offset);
         else if (own)
-            show_option(j, own, options + own->offset);
+            write_option(j, own, options + own->offset);
         else
             kap_json_cstr(j, "");
     }
@@ -148,23 +148,23 @@ static void show_defaults(struct kap_json *j, const struct kap_api *api, const s
 }
 
 /* Of what is no handler: an element of its section. */
-static struct kap_str element_option(const char *name)
+static struct kap_str get_element_option(const char *name)
 {
     if (strcmp(name, "influxdb") == 0)
         return KAP_STR("{\"cluster\":\"\"}");
     return strcmp(name, "scraper") == 0 ? KAP_STR("{\"name\":\"\"}") : KAP_STR("{\"id\":\"\"}");
 }
 
-static void show_options(struct kap_json *j, const struct kap_api *api, const char *name, bool with_sensitive)
+static void write_default_options(struct kap_json *j, const struct kap_api *api, const char *name, bool with_sensitive)
 {
-    const struct kap_handler_type *type = type_of(api, name);
+    const struct kap_handler_type *type = find_handler_type(api, name);
     if (type)
-        show_defaults(j, api, type, with_sensitive);
+        write_handler_defaults(j, api, type, with_sensitive);
     else
-        kap_json_raw(j, element_option(name));
+        kap_json_raw(j, get_element_option(name));
 }
 
-static void show_service(struct kap_json *j, const struct kap_api *api, const struct kap_request *rq, const char *name)
+static void write_service(struct kap_json *j, const struct kap_api *api, const struct kap_request *rq, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     kap_buf_addf(&href, KAP_HTTP_BASE "/service-tests/%s", name);
@@ -172,13 +172,14 @@ static void show_service(struct kap_json *j, const struct kap_api *api, const st
     kap_json_link(j, "link", "self", href.p);
     kap_json_member_cstr(j, "name", name);
     kap_json_key(j, "options");
-    show_options(j, api, name, kap_request_has_permission(rq, KAP_PERMIT_CONFIG));
+    write_default_options(j, api, name, kap_request_has_permission(rq, KAP_PERMIT_CONFIG));
     kap_json_object_end(j);
 }
 
 /* --- testing --- */
 
-static enum kap_status set_event(struct kap_event *ev, const char *part, const json_t *value, struct kap_error *err)
+static enum kap_status set_event_part(struct kap_event *ev, const char *part, const json_t *value,
+                                      struct kap_error *err)
 {
     const struct {
         const char *part;
@@ -204,8 +205,8 @@ static enum kap_status set_event(struct kap_event *ev, const char *part, const j
 }
 
 /* Durations are texts here ("24h0m0s") and nanoseconds in handlers' options. */
-static enum kap_status read_duration(const struct kap_handler_type *type, const char *option, json_t **value,
-                                     struct kap_error *err)
+static enum kap_status convert_duration(const struct kap_handler_type *type, const char *option, json_t **value,
+                                        struct kap_error *err)
 {
     const struct kap_prop *p = find_option(type->props, option);
     int64_t ns;
@@ -217,28 +218,28 @@ static enum kap_status read_duration(const struct kap_handler_type *type, const 
     return KAP_OK;
 }
 
-static enum kap_status set_one(const struct kap_handler_type *type, const struct kap_handler_test *t, json_t *options,
-                               json_t **value, struct kap_event *ev, struct kap_error *err)
+static enum kap_status apply_test_option(const struct kap_handler_type *type, const struct kap_handler_test *t,
+                                         json_t *options, json_t **value, struct kap_event *ev, struct kap_error *err)
 {
     const char *sets = t->sets ? t->sets : t->name;
     if (sets[0] == '.')
-        return set_event(ev, sets, *value, err);
-    KAP_TRY(read_duration(type, sets, value, err));
+        return set_event_part(ev, sets, *value, err);
+    KAP_TRY(convert_duration(type, sets, value, err));
     if (sets[0])
         json_object_set(options, sets, *value);
     return KAP_OK;
 }
 
 /* Moves each option of the test to where it belongs: what is left is for the handler. */
-static enum kap_status set_options(const struct kap_handler_type *type, json_t *options, struct kap_event *ev,
-                                   struct kap_error *err)
+static enum kap_status apply_test_options(const struct kap_handler_type *type, json_t *options, struct kap_event *ev,
+                                          struct kap_error *err)
 {
     for (const struct kap_handler_test *t = type->tests; t && t->name; t++) {
         json_t *value = json_incref(json_object_get(options, t->name));
         if (!value)
             continue;
         json_object_del(options, t->name);
-        const enum kap_status st = set_one(type, t, options, &value, ev, err);
+        const enum kap_status st = apply_test_option(type, t, options, &value, ev, err);
         json_decref(value);
         if (st != KAP_OK)
             return kap_wrap(err, "'%s'", t->name);
@@ -246,8 +247,8 @@ static enum kap_status set_options(const struct kap_handler_type *type, json_t *
     return KAP_OK;
 }
 
-static enum kap_status attempt(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
-                               struct kap_event *ev, struct kap_error *err)
+static enum kap_status send_test_event(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
+                                       struct kap_event *ev, struct kap_error *err)
 {
     struct kap_handler_env env;
     void *filled = kap_arena_alloc(ev->arena, KAP_MAX(type->options_size, (size_t)1));
@@ -258,9 +259,9 @@ static enum kap_status attempt(const struct kap_api *api, const struct kap_handl
     ev->id = KAP_STR("testID");
     ev->level = KAP_LEVEL_CRITICAL;
     ev->time_ns = kap_clock_wall(api->clock);
-    KAP_TRY(set_options(type, options, ev, err));
+    KAP_TRY(apply_test_options(type, options, ev, err));
     KAP_TRY(kap_handler_options_read(type, options, filled, ev->arena, err));
-    kap_topics_env(api->topics, type, &env);
+    kap_topics_get_env(api->topics, type, &env);
     if (type->check)
         KAP_TRY(type->check(filled, &env, err));
     return kap_handler_attempt(type, filled, &env, ev, err) == KAP_SENT ? KAP_OK : KAP_EIO;
@@ -270,7 +271,7 @@ static enum kap_status test_handler(const struct kap_api *api, const struct kap_
                                     struct kap_error *err)
 {
     struct kap_event *ev = kap_event_new();
-    const enum kap_status st = attempt(api, type, options, ev, err);
+    const enum kap_status st = send_test_event(api, type, options, ev, err);
     kap_event_unref(ev);
     return st;
 }
@@ -279,7 +280,7 @@ static enum kap_status test_influxdb(const struct kap_api *api, const json_t *op
 {
     const json_t *name = json_object_get(options, "cluster");
     const struct kap_str cluster = json_is_string(name) ? kap_str(json_string_value(name)) : KAP_STR("");
-    if (kap_influxdb_check(api->influxdb, cluster, NULL) != KAP_OK)
+    if (kap_influxdb_check_configured(api->influxdb, cluster, NULL) != KAP_OK)
         return kap_fail(err, KAP_EINVAL, "cluster \"%.*s\" is not enabled or does not exist", KAP_STR_ARG(cluster));
     if (kap_influxdb_ping(api->influxdb, cluster, err) != KAP_OK)
         return kap_wrap(err, "failed to ping the influxdb cluster \"%.*s\"", KAP_STR_ARG(cluster));
@@ -288,7 +289,7 @@ static enum kap_status test_influxdb(const struct kap_api *api, const json_t *op
 
 static enum kap_status test_service(const struct kap_api *api, const char *name, json_t *options, struct kap_error *err)
 {
-    const struct kap_handler_type *type = type_of(api, name);
+    const struct kap_handler_type *type = find_handler_type(api, name);
     if (strcmp(name, "influxdb") == 0)
         return test_influxdb(api, options, err);
     if (type)
@@ -296,19 +297,19 @@ static enum kap_status test_service(const struct kap_api *api, const char *name,
     const char *id = json_string_value(json_object_get(options, "id"));
     const struct kap_config *config = kap_overrides_config(api->overrides);
     if (strcmp(name, kap_swarm_section.name) == 0)
-        return kap_swarm_try(config, kap_str(id ? id : ""), err);
+        return kap_swarm_test_connection(config, kap_str(id ? id : ""), err);
     return strcmp(name, "scraper") == 0 ? KAP_OK
-                                        : kap_discoveries_try(config, kap_str(name), kap_str(id ? id : ""), err);
+                                        : kap_discoveries_test(config, kap_str(name), kap_str(id ? id : ""), err);
 }
 
 /* --- what is asked for --- */
 
 /* Go's type of what can stand where `usual` does; NULL: `v` can. */
-static const char *wanted_type(const char *name, const json_t *usual, const json_t *v)
+static const char *find_type_mismatch(const char *name, const json_t *default_value, const json_t *v)
 {
     if (json_is_null(v))
         return NULL;
-    switch (json_typeof(usual)) {
+    switch (json_typeof(default_value)) {
     case JSON_STRING: return json_is_string(v) ? NULL : strcmp(name, "level") == 0 ? "alert.Level" : "string";
     case JSON_TRUE:
     case JSON_FALSE: return json_is_boolean(v) ? NULL : "bool";
@@ -320,54 +321,54 @@ static const char *wanted_type(const char *name, const json_t *usual, const json
 }
 
 /* In a list of texts; NULL: there is none. */
-static const json_t *find_other(const json_t *usual, const json_t *v)
+static const json_t *find_non_string(const json_t *default_value, const json_t *v)
 {
     size_t i = 0;
     while (i < json_array_size(v) && json_is_string(json_array_get(v, i)))
         i++;
-    return json_is_object(json_array_get(usual, 0)) ? NULL : json_array_get(v, i);
+    return json_is_object(json_array_get(default_value, 0)) ? NULL : json_array_get(v, i);
 }
 
-static bool check_option(const char *name, const json_t *usual, const json_t *v, struct kap_buf *problem)
+static bool check_option(const char *name, const json_t *default_value, const json_t *v, struct kap_buf *why)
 {
     enum kap_level level;
-    const char *wanted = wanted_type(name, usual, v);
-    const json_t *wrong = wanted ? v : find_other(usual, v);
+    const char *expected = find_type_mismatch(name, default_value, v);
+    const json_t *wrong = expected ? v : find_non_string(default_value, v);
     if (wrong)
-        kap_buf_addf(problem, "json: cannot unmarshal %s into Go struct field testOptions.%s of type %s",
-                     kap_json_type(wrong), name, wanted ? wanted : "string");
+        kap_buf_addf(why, "json: cannot unmarshal %s into Go struct field testOptions.%s of type %s",
+                     kap_json_type(wrong), name, expected ? expected : "string");
     else if (strcmp(name, "level") == 0 && json_is_string(v) && !kap_level_parse(kap_str(json_string_value(v)), &level))
-        kap_buf_addf(problem, "unknown alert level '%s'", json_string_value(v));
-    return problem->n == 0;
+        kap_buf_addf(why, "unknown alert level '%s'", json_string_value(v));
+    return why->n == 0;
 }
 
-static bool check_options(const json_t *usual, const json_t *options, struct kap_buf *problem)
+static bool check_options(const json_t *defaults, const json_t *options, struct kap_buf *why)
 {
     const char *name;
     const json_t *v;
     bool good = true;
     json_object_foreach((json_t *)(uintptr_t)options, name, v)
     {
-        good = good && check_option(name, json_object_get(usual, name), v, problem);
+        good = good && check_option(name, json_object_get(defaults, name), v, why);
     }
     return good;
 }
 
 /* As Kapacitor does: the page of an alert rule in Chronograf sends all fields of the handler, with `true` for secrets. */
-static void remove_unknown(json_t *options, const json_t *usual)
+static void remove_unknown_options(json_t *options, const json_t *defaults)
 {
     const char *name;
     json_t *v;
     void *next;
     json_object_foreach_safe(options, next, name, v)
     {
-        if (!json_object_get(usual, name))
+        if (!json_object_get(defaults, name))
             json_object_del(options, name);
     }
 }
 
 /* What is to be tested: what the caller did not say is as the list of services shows it. NULL: *problem says why. */
-static json_t *read_options(const struct kap_api *api, const char *name, struct kap_str body, struct kap_buf *problem)
+static json_t *read_options(const struct kap_api *api, const char *name, struct kap_str body, struct kap_buf *why)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -375,22 +376,22 @@ static json_t *read_options(const struct kap_api *api, const char *name, struct 
     if (json_is_null(options))
         options = json_object(); /* the usual ones: what the stock client sends */
     kap_json_tree_init(&j, &tree);
-    show_options(&j, api, name, true);
-    json_t *usual = kap_json_tree_done(&j);
+    write_default_options(&j, api, name, true);
+    json_t *defaults = kap_json_tree_done(&j);
     bool good = false;
-    remove_unknown(options, usual);
+    remove_unknown_options(options, defaults);
     if (options == NULL)
-        kap_json_problem(body, problem);
+        kap_json_describe_error(body, why);
     else if (json_is_object(options))
-        good = check_options(usual, options, problem);
+        good = check_options(defaults, options, why);
     else
-        kap_buf_addf(problem, "json: cannot unmarshal %s into Go value of type %s.testOptions", kap_json_type(options),
+        kap_buf_addf(why, "json: cannot unmarshal %s into Go value of type %s.testOptions", kap_json_type(options),
                      name);
     if (json_object_get(options, "url") && strcmp(name, "httppost") == 0)
-        json_object_del(usual, "endpoint"); /* the example's; a URL is tested as it is */
+        json_object_del(defaults, "endpoint"); /* the example's; a URL is tested as it is */
     if (good)
-        json_object_update_missing(options, usual);
-    json_decref(usual);
+        json_object_update_missing(options, defaults);
+    json_decref(defaults);
     if (!good)
         json_decref(options);
     return good ? options : NULL;
@@ -398,7 +399,7 @@ static json_t *read_options(const struct kap_api *api, const char *name, struct 
 
 /* --- routes --- */
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_services(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str given = kap_request_query(rq, "pattern");
@@ -414,13 +415,13 @@ static void list(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/service-tests");
     kap_json_key(&j, "services");
-    for (size_t i = 0; (name = service_at(api, i)) != NULL; i++) {
+    for (size_t i = 0; (name = get_service_at(api, i)) != NULL; i++) {
         if (kap_glob(pattern, kap_str(name)) != 1)
             continue;
         if (!any)
             kap_json_array(&j);
         any = true;
-        show_service(&j, api, rq, name);
+        write_service(&j, api, rq, name);
     }
     if (any)
         kap_json_array_end(&j);
@@ -431,7 +432,7 @@ static void list(void *ctx, struct kap_request *rq)
 }
 
 /* NULL: answered. */
-static const char *named_service(const struct kap_api *api, struct kap_request *rq)
+static const char *require_service(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_str name = kap_request_tail(rq);
     const char *service = find_service(api, name);
@@ -442,20 +443,20 @@ static const char *named_service(const struct kap_api *api, struct kap_request *
     return service;
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_service_test(void *ctx, struct kap_request *rq)
 {
-    const char *name = named_service(ctx, rq);
+    const char *name = require_service(ctx, rq);
     struct kap_json j;
     if (name == NULL)
         return;
     kap_reply_json(rq, &j);
-    show_service(&j, ctx, rq, name);
+    write_service(&j, ctx, rq, name);
     kap_reply_body(rq, 200, NULL);
 }
 
-static void test(void *ctx, struct kap_request *rq)
+static void run_service_test(void *ctx, struct kap_request *rq)
 {
-    const char *name = named_service(ctx, rq);
+    const char *name = require_service(ctx, rq);
     const struct kap_str body = kap_request_body(rq);
     struct kap_error err = { 0 };
     struct kap_json j;
@@ -478,8 +479,8 @@ static void test(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_service_tests[] = {
-    { "GET", "/service-tests", list, KAP_FOR_API, 0, "pattern" },
-    { "GET", "/service-tests/", show, KAP_FOR_API, 0 },
-    { "POST", "/service-tests/", test, KAP_FOR_API | KAP_FOR_PROXIED_PAGES | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/service-tests", list_services, KAP_FOR_API, 0, "pattern" },
+    { "GET", "/service-tests/", show_service_test, KAP_FOR_API, 0 },
+    { "POST", "/service-tests/", run_service_test, KAP_FOR_API | KAP_FOR_PROXIED_PAGES | KAP_ROUTE_WAITS, 0 },
     { NULL, NULL, NULL, 0, 0 },
 };

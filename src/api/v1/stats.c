@@ -9,7 +9,7 @@
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
-static void stat_time(struct kap_stat_writer *w, const char *name, int64_t ns)
+static void write_duration(struct kap_stat_writer *w, const char *name, int64_t ns)
 {
     (w->form->time_ns ? w->form->time_ns : w->form->value)(w->ctx, name, ns);
 }
@@ -32,7 +32,7 @@ static void write_node(struct kap_stat_writer *w, const char *task, const char *
         "kind", st->node->type->kind, "node", st->node->name, "task", task, "type", type, NULL
     };
     kap_stat_begin(w, "nodes", tags);
-    stat_time(w, "avg_exec_time_ns", st->avg_exec_time_ns);
+    write_duration(w, "avg_exec_time_ns", st->avg_exec_time_ns);
     kap_stat(w, KAP_STAT_COUNTER, "collected", st->collected);
     kap_stat(w, KAP_STAT_COUNTER, "emitted", st->emitted);
     kap_stat(w, KAP_STAT_COUNTER, "errors", st->errors);
@@ -53,14 +53,14 @@ static void write_node(struct kap_stat_writer *w, const char *task, const char *
     }
 }
 
-struct task_writing {
+struct task_writer {
     struct kap_engine *engine;
     struct kap_stat_writer *w;
 };
 
 static void write_task(void *ctx, struct kap_str id)
 {
-    const struct task_writing *writing = ctx;
+    const struct task_writer *writing = ctx;
     struct kap_stat_writer *w = writing->w;
     struct kap_task_stats st;
     struct kap_graph *graph;
@@ -147,20 +147,20 @@ void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const str
     kap_cluster_get_ids(api->cluster, w.cluster_id, w.server_id);
     write_http(&w, h);
     write_engine(&w, api->engine);
-    kap_engine_ingress(api->engine, write_ingress, &w);
-    kap_tasks_each_running(api->tasks, write_task, &(struct task_writing){ api->engine, &w });
+    kap_engine_each_ingress(api->engine, write_ingress, &w);
+    kap_tasks_each_running(api->tasks, write_task, &(struct task_writer){ api->engine, &w });
     if (api->topics)
         kap_topics_each_stats(api->topics, write_topic, &w);
-    if (api->more_stats)
-        api->more_stats(api->more_stats_ctx, &w);
+    if (api->write_more_stats)
+        api->write_more_stats(api->more_stats_ctx, &w);
 }
 
 /* --- line protocol --- */
 
-struct lines {
+struct line_writer {
     struct kap_buf *out;
     int64_t time_ns;
-    size_t values;
+    size_t nvalues;
 };
 
 /* Measurement, tag or field; an empty tag value cannot be written and is left out by the caller. */
@@ -178,9 +178,9 @@ static void add_escaped(struct kap_buf *out, const char *s)
     }
 }
 
-static void line_begin(void *ctx, const char *name, const char *const *tags)
+static void begin_line(void *ctx, const char *name, const char *const *tags)
 {
-    struct lines *l = ctx;
+    struct line_writer *l = ctx;
     add_escaped(l->out, name);
     for (; *tags; tags += 2) {
         if (tags[1][0] == '\0')
@@ -190,37 +190,37 @@ static void line_begin(void *ctx, const char *name, const char *const *tags)
         kap_buf_addc(l->out, '=');
         add_escaped(l->out, tags[1]);
     }
-    l->values = 0;
+    l->nvalues = 0;
 }
 
-static void line_value(void *ctx, const char *name, int64_t v)
+static void write_int_field(void *ctx, const char *name, int64_t v)
 {
-    struct lines *l = ctx;
-    kap_buf_addc(l->out, l->values++ ? ',' : ' ');
+    struct line_writer *l = ctx;
+    kap_buf_addc(l->out, l->nvalues++ ? ',' : ' ');
     add_escaped(l->out, name);
     kap_buf_addc(l->out, '=');
     kap_number_i64(l->out, v);
     kap_buf_addc(l->out, 'i');
 }
 
-static void line_real(void *ctx, const char *name, double v)
+static void write_real_field(void *ctx, const char *name, double v)
 {
-    struct lines *l = ctx;
-    kap_buf_addc(l->out, l->values++ ? ',' : ' ');
+    struct line_writer *l = ctx;
+    kap_buf_addc(l->out, l->nvalues++ ? ',' : ' ');
     add_escaped(l->out, name);
     kap_buf_addc(l->out, '=');
     kap_number_json(l->out, v);
 }
 
-static void line_end(void *ctx)
+static void end_line(void *ctx)
 {
-    const struct lines *l = ctx;
-    kap_buf_addf(l->out, "%s %lld\n", l->values ? "" : " none=0i", (long long)l->time_ns);
+    const struct line_writer *l = ctx;
+    kap_buf_addf(l->out, "%s %lld\n", l->nvalues ? "" : " none=0i", (long long)l->time_ns);
 }
 
 static void write_bare_line(void *ctx, const char *name, const char *const *tags)
 {
-    const struct lines *l = ctx;
+    const struct line_writer *l = ctx;
     add_escaped(l->out, name);
     kap_buf_add(l->out, KAP_STR(" none=0i\n"));
 }
@@ -236,7 +236,7 @@ static void skip_end(void *ctx)
 static void write_runtime(struct kap_stat_writer *w)
 {
     struct kap_process_stats p;
-    kap_process_stats(&p);
+    kap_process_read_stats(&p);
     kap_stat_begin(w, "runtime", NULL);
     kap_api_each_memory(&p, "HeapInUse", w->form->value, w->ctx);
     kap_stat(w, KAP_STAT_GAUGE, "NumGoroutine", p.threads);
@@ -246,11 +246,11 @@ static void write_runtime(struct kap_stat_writer *w)
 void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, bool are_only_counted,
                          struct kap_buf *out)
 {
-    static const struct kap_stats_form full = { line_begin, line_value, line_end, line_real };
+    static const struct kap_stats_form full = { begin_line, write_int_field, end_line, write_real_field };
     static const struct kap_stats_form bare = { write_bare_line, skip_value, skip_end };
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
     struct kap_stat_writer w = { .form = are_only_counted ? &bare : &full,
-                                 .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
+                                 .ctx = &(struct line_writer){ .out = out, .time_ns = time_ns } };
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     w.hostname = hostname;
     kap_cluster_get_ids(api->cluster, w.cluster_id, w.server_id);

@@ -9,7 +9,7 @@
 static const char *const stores[] = { "handler-specs", "load",  "overrides",   "recordings",
                                       "replays",       "tasks", "topic-states" };
 
-static void list(void *ctx, struct kap_request *rq)
+static void list_stores(void *ctx, struct kap_request *rq)
 {
     struct kap_json j;
     kap_reply_json(rq, &j);
@@ -40,7 +40,7 @@ static bool is_store(struct kap_str name)
 
 /* "rebuild" makes the indexes anew in the stock server. Ours are kept by SQLite with every change, so they
  * are as good as rebuilt. */
-static void act(void *ctx, struct kap_request *rq)
+static void run_store_action(void *ctx, struct kap_request *rq)
 {
     const struct kap_str name = kap_request_tail(rq), body = kap_request_body(rq);
     if (!is_store(name)) {
@@ -51,7 +51,7 @@ static void act(void *ctx, struct kap_request *rq)
     const char *action = json_string_value(json_object_get(json, "action"));
     if (json == NULL) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
         kap_reply_error(rq, 400, "failed to unmarshal storage action %s", problem.p);
     } else if (action == NULL || strcmp(action, "rebuild") != 0) {
         kap_reply_error(rq, 400, "failed to unmarshal storage action unknown StorageAction %s", action ? action : "");
@@ -62,7 +62,7 @@ static void act(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_storage[] = {
-    { "GET", "/storage/stores", list, KAP_FOR_API, 0 },
-    { "POST", "/storage/stores/", act, KAP_FOR_API, 0, NULL, "action", .audit = "action" },
+    { "GET", "/storage/stores", list_stores, KAP_FOR_API, 0 },
+    { "POST", "/storage/stores/", run_store_action, KAP_FOR_API, 0, NULL, "action", .audit = "action" },
     { NULL, NULL, NULL, 0, 0 },
 };

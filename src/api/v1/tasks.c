@@ -35,7 +35,7 @@ static bool read_list_view(struct kap_request *rq, struct kap_task_view *view)
     return true;
 }
 
-static void answer(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+static void send_result(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
 {
     if (st == KAP_OK)
         kap_reply_body(rq, 200, NULL);
@@ -43,7 +43,7 @@ static void answer(struct kap_request *rq, enum kap_status st, const struct kap_
         kap_reply_failure(rq, st, err);
 }
 
-static bool has_id(struct kap_request *rq, const char *what)
+static bool require_id(struct kap_request *rq, const char *what)
 {
     if (kap_request_tail(rq).n > 0)
         return true;
@@ -54,18 +54,18 @@ static bool has_id(struct kap_request *rq, const char *what)
 /* --- tasks --- */
 
 /* The response to a change is the task, whose ID the server may have chosen. */
-static void answer_change(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
-                          const struct kap_error *err)
+static void send_change_result(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
+                               const struct kap_error *err)
 {
     const struct kap_str shown = kap_buf_str(kap_request_out(rq));
     json_t *task = st == KAP_OK ? json_loadb(shown.p, shown.n, 0, NULL) : NULL;
     if (task)
         kap_reply_findings(rq, kap_api_validate(api, "tasks", kap_json_get_str(task, "id"), json_null()));
     json_decref(task);
-    answer(rq, st, err);
+    send_result(rq, st, err);
 }
 
-static bool is_asked_for(const struct kap_task_view *view, const char *field)
+static bool is_field_selected(const struct kap_task_view *view, const char *field)
 {
     for (size_t i = 0; i < view->nfields; i++)
         if (kap_str_is(view->fields[i], field))
@@ -81,21 +81,21 @@ static void list_tasks(void *ctx, struct kap_request *rq)
     if (!read_list_view(rq, &view))
         return;
     struct kap_str *elsewhere = NULL;
-    if (api->proxy && !kap_request_is_inner(rq))
+    if (api->proxy && !kap_request_is_from_member(rq))
         view.nelsewhere = kap_proxy_list_remote_tasks(api->proxy, kap_request_arena(rq), &elsewhere);
     view.elsewhere = elsewhere;
-    struct activity_known *known = NULL;
-    if (is_asked_for(&view, "activity")) {
-        view.known_ctx = known = activity_known_new(api, kap_request_is_inner(rq));
-        view.known = activity_known_find;
+    struct cluster_activity *activity = NULL;
+    if (is_field_selected(&view, "activity")) {
+        view.cluster_facts_ctx = activity = cluster_activity_new(api, kap_request_is_from_member(rq));
+        view.find_cluster_facts = cluster_activity_get_facts;
     }
-    answer(rq, kap_task_list(api->tasks, &view, kap_request_out(rq), &err), &err);
-    if (known)
-        activity_known_free(known);
+    send_result(rq, kap_task_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+    if (activity)
+        cluster_activity_free(activity);
 }
 
 /* The name of the program is the User-Agent up to its version. All browsers are "Mozilla". */
-static struct kap_task_author author_of(const struct kap_api *api, const struct kap_request *rq)
+static struct kap_task_author get_author(const struct kap_api *api, const struct kap_request *rq)
 {
     const char *agent = kap_request_header(rq, "User-Agent");
     const struct kap_str program = kap_strn(agent ? agent : "", agent ? strcspn(agent, "/ ") : 0);
@@ -109,10 +109,10 @@ static struct kap_task_author author_of(const struct kap_api *api, const struct 
 static void create_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(ctx, rq);
+    const struct kap_task_author author = get_author(ctx, rq);
     struct kap_error err;
-    answer_change(api, rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err),
-                  &err);
+    send_change_result(api, rq,
+                       kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
 }
 
 /* While the task does not run, a replay of it has the endpoints. False: none runs. */
@@ -123,7 +123,7 @@ static bool show_replayed_output(const struct kap_api *api, struct kap_request *
     struct kap_error err;
     const enum kap_status st = kap_outputs_get(api->outputs, kap_str(owner), endpoint, kap_request_out(rq), &err);
     if (st != KAP_ENOTFOUND)
-        answer(rq, st, &err);
+        send_result(rq, st, &err);
     return st != KAP_ENOTFOUND;
 }
 
@@ -139,7 +139,7 @@ static void show_output(const struct kap_api *api, struct kap_request *rq, size_
                                                kap_strn(tail.p + slash + 1, tail.n - slash - 1), kap_request_out(rq),
                                                &err);
     if (st != KAP_ENOTFOUND)
-        answer(rq, st, &err);
+        send_result(rq, st, &err);
     else if (!show_replayed_output(api, rq, kap_strn(tail.p, slash), kap_strn(tail.p + slash + 1, tail.n - slash - 1)))
         kap_reply_error(rq, 404, "no task exists");
 }
@@ -167,25 +167,25 @@ static bool show_versions(const struct kap_api *api, struct kap_request *rq, siz
     if (number < 0 || (rest.n > n && number == 0))
         kap_reply_error(rq, 400, "the number of a version is wanted after versions/");
     else
-        answer(rq, kap_task_versions(api->tasks, id, number, kap_request_out(rq), &err), &err);
+        send_result(rq, kap_task_versions(api->tasks, id, number, kap_request_out(rq), &err), &err);
     return true;
 }
 
 /* A task as it runs in a replay. */
-static void show_replayed(const struct kap_api *api, struct kap_request *rq, const struct kap_task_view *view,
-                          struct kap_str replay)
+static void show_replayed_task(const struct kap_api *api, struct kap_request *rq, const struct kap_task_view *view,
+                               struct kap_str replay)
 {
     const struct kap_str id = kap_request_tail(rq);
-    struct kap_task_view of_run = *view;
+    struct kap_task_view replay_view = *view;
     struct kap_task_stats stats;
     struct kap_error err;
-    if (!api->replays || !kap_replay_running(api->replays, replay, id, &stats, &of_run.run_graph)) {
+    if (!api->replays || !kap_replay_get_live_stats(api->replays, replay, id, &stats, &replay_view.run_graph)) {
         kap_reply_error(rq, 400, "no running replay with ID: %.*s", KAP_STR_ARG(replay));
         return;
     }
-    of_run.run_stats = &stats;
-    answer(rq, kap_task_show(api->tasks, id, &of_run, kap_request_out(rq), &err), &err);
-    kap_graph_unref(of_run.run_graph);
+    replay_view.run_stats = &stats;
+    send_result(rq, kap_task_show(api->tasks, id, &replay_view, kap_request_out(rq), &err), &err);
+    kap_graph_unref(replay_view.run_graph);
     kap_task_stats_done(&stats);
 }
 
@@ -196,7 +196,7 @@ static void show_task(void *ctx, struct kap_request *rq)
     const char *slash = memchr(id.p, '/', id.n);
     struct kap_task_view view;
     struct kap_error err;
-    if (!has_id(rq, "task"))
+    if (!require_id(rq, "task"))
         return;
     if (slash && show_versions(api, rq, (size_t)(slash - id.p)))
         return;
@@ -210,32 +210,32 @@ static void show_task(void *ctx, struct kap_request *rq)
     else if (kap_proxy_for_task(api, rq, id))
         return;
     else if (replay.n > 0)
-        show_replayed(api, rq, &view, replay);
+        show_replayed_task(api, rq, &view, replay);
     else
-        answer(rq, kap_task_show(api->tasks, id, &view, kap_request_out(rq), &err), &err);
+        send_result(rq, kap_task_show(api->tasks, id, &view, kap_request_out(rq), &err), &err);
 }
 
 static void update_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(ctx, rq);
+    const struct kap_task_author author = get_author(ctx, rq);
     struct kap_buf *out = kap_request_out(rq);
     struct kap_error err;
-    if (!has_id(rq, "task"))
+    if (!require_id(rq, "task"))
         return;
     const enum kap_status st = kap_task_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq), out,
                                                   &err);
     if (st == KAP_ESTATE && out->n > 0) /* the newer version */
         kap_reply_body(rq, 409, NULL);
     else
-        answer_change(api, rq, st, &err);
+        send_change_result(api, rq, st, &err);
 }
 
 static void delete_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (!has_id(rq, "task"))
+    if (!require_id(rq, "task"))
         return;
     if (kap_task_delete(api->tasks, kap_request_tail(rq), &err) == KAP_OK)
         kap_reply(rq, 204);
@@ -261,14 +261,14 @@ static void list_templates(void *ctx, struct kap_request *rq)
     struct kap_task_view view;
     struct kap_error err;
     if (read_list_view(rq, &view))
-        answer(rq, kap_template_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+        send_result(rq, kap_template_list(api->tasks, &view, kap_request_out(rq), &err), &err);
 }
 
 static void create_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    answer(
+    send_result(
         rq,
         kap_template_create(api->tasks, kap_request_body(rq), kap_api_get_access(api, rq), kap_request_out(rq), &err),
         &err);
@@ -279,27 +279,27 @@ static void show_template(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_task_view view;
     struct kap_error err;
-    if (has_id(rq, "template") && read_view(rq, &view))
-        answer(rq, kap_template_show(api->tasks, kap_request_tail(rq), &view, kap_request_out(rq), &err), &err);
+    if (require_id(rq, "template") && read_view(rq, &view))
+        send_result(rq, kap_template_show(api->tasks, kap_request_tail(rq), &view, kap_request_out(rq), &err), &err);
 }
 
 static void update_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_task_author author = author_of(ctx, rq);
+    const struct kap_task_author author = get_author(ctx, rq);
     struct kap_error err;
-    if (has_id(rq, "template"))
-        answer(rq,
-               kap_template_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq),
-                                      kap_request_out(rq), &err),
-               &err);
+    if (require_id(rq, "template"))
+        send_result(rq,
+                    kap_template_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq),
+                                           kap_request_out(rq), &err),
+                    &err);
 }
 
 static void delete_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (!has_id(rq, "template"))
+    if (!require_id(rq, "template"))
         return;
     if (kap_template_delete(api->tasks, kap_request_tail(rq), &err) == KAP_OK)
         kap_reply(rq, 204);

@@ -9,10 +9,10 @@
 #include "base/time_input.h"
 #include "config/section_sso.h"
 
-#define DEFAULT_NS (90 * 24 * KAP_HOUR)
-#define LONGEST_NS (3650 * 24 * KAP_HOUR)
+#define DEFAULT_LIFETIME_NS (90 * 24 * KAP_HOUR)
+#define MAX_LIFETIME_NS (3650 * 24 * KAP_HOUR)
 
-static void write_members(struct kap_json *j, const struct kap_token *t, int64_t now_ns)
+static void write_token_fields(struct kap_json *j, const struct kap_token *t, int64_t now_ns)
 {
     kap_json_member_str(j, "name", t->name);
     kap_json_member_str(j, "user", t->user.name);
@@ -64,7 +64,7 @@ static void list_tokens(void *ctx, struct kap_request *rq)
     kap_json_array(&j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(&j);
-        write_members(&j, &tokens[i], kap_clock_wall(api->clock));
+        write_token_fields(&j, &tokens[i], kap_clock_wall(api->clock));
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);
@@ -145,9 +145,9 @@ static bool read_duration(const struct kap_api *api, struct kap_request *rq, con
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
     const struct kap_config_sso *sso = t->is_sso ? kap_config_section(api->config, "sso") : NULL;
-    const int64_t longest_ns = sso ? KAP_MIN(sso->max_token_ns, LONGEST_NS) : LONGEST_NS;
+    const int64_t longest_ns = sso ? KAP_MIN(sso->max_token_ns, MAX_LIFETIME_NS) : MAX_LIFETIME_NS;
     const struct kap_str text = kap_str_trim(kap_json_get_str(body, "duration"));
-    int64_t ns = KAP_MIN(DEFAULT_NS, longest_ns);
+    int64_t ns = KAP_MIN(DEFAULT_LIFETIME_NS, longest_ns);
     kap_duration_format_influx(&longest, longest_ns);
     if (longest_ns == 0)
         kap_reply_error(rq, 403, "users of single sign-on have no tokens: [sso] max-token-duration is 0");
@@ -174,7 +174,7 @@ static void store_token(const struct kap_api *api, struct kap_request *rq, const
     kap_reply_header(rq, "Cache-Control", "no-store");
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    write_members(&j, t, t->created_ns);
+    write_token_fields(&j, t, t->created_ns);
     kap_json_member_str(&j, "token", kap_buf_str(&secret));
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);

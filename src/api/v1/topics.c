@@ -20,21 +20,21 @@ struct target {
 };
 
 /* Clients that take a link for a path escape it once more. */
-static struct kap_str topic_meant(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+static struct kap_str resolve_topic_name(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
 {
-    if (!memchr(name.p, '%', name.n) || kap_topics_knows(api->topics, name))
+    if (!memchr(name.p, '%', name.n) || kap_topics_has_topic(api->topics, name))
         return name;
-    const struct kap_str again = kap_unescaped(rq, name);
-    return kap_topics_knows(api->topics, again) ? again : name;
+    const struct kap_str again = kap_path_unescape(rq, name);
+    return kap_topics_has_topic(api->topics, again) ? again : name;
 }
 
 static struct target read_target(const struct kap_api *api, struct kap_request *rq)
 {
-    struct kap_str raw = kap_raw_tail(rq);
+    struct kap_str raw = kap_path_get_raw_tail(rq);
     bool more;
-    struct target t = { .topic = topic_meant(api, rq, kap_cut_segment(rq, &raw, NULL)), .id = KAP_STR("") };
-    const struct kap_str kind = kap_cut_segment(rq, &raw, &more);
-    t.id = kap_unescaped(rq, raw);
+    struct target t = { .topic = resolve_topic_name(api, rq, kap_path_cut_segment(rq, &raw, NULL)), .id = KAP_STR("") };
+    const struct kap_str kind = kap_path_cut_segment(rq, &raw, &more);
+    t.id = kap_path_unescape(rq, raw);
     if (memchr(t.id.p, '/', t.id.n))
         return t;
     if (kap_str_is(kind, "events"))
@@ -44,7 +44,7 @@ static struct target read_target(const struct kap_api *api, struct kap_request *
     return t;
 }
 
-static void answer(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+static void send_result(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
 {
     if (st == KAP_OK)
         kap_reply_body(rq, 200, NULL);
@@ -53,7 +53,7 @@ static void answer(struct kap_request *rq, enum kap_status st, const struct kap_
 }
 
 /* Lists name themselves as they were asked for. */
-static const char *self_link(struct kap_request *rq)
+static const char *make_self_link(struct kap_request *rq)
 {
     const char *query = strchr(kap_request_target(rq), '?');
     KAP_AUTO_BUF struct kap_buf link = { 0 };
@@ -67,37 +67,37 @@ static void list_topics(void *ctx, struct kap_request *rq)
     struct kap_json j;
     struct kap_error err;
     kap_reply_json(rq, &j);
-    answer(rq,
-           kap_topics_list_json(api->topics, self_link(rq), kap_request_query(rq, "pattern"),
-                                kap_request_query(rq, "min-level"), &j, &err),
-           &err);
+    send_result(rq,
+                kap_topics_list_json(api->topics, make_self_link(rq), kap_request_query(rq, "pattern"),
+                                     kap_request_query(rq, "min-level"), &j, &err),
+                &err);
 }
 
 /* Options may contain the keys of services: users with read access do not see them. */
-static void write_without_options(struct kap_buf *out, json_t *answer)
+static void write_without_options(struct kap_buf *out, json_t *response)
 {
     json_t *h;
     size_t i;
-    json_array_foreach(json_object_get(answer, "handlers"), i, h) json_object_set_new(h, "options", json_object());
-    if (json_object_get(answer, "options"))
-        json_object_set_new(answer, "options", json_object());
-    char *text = json_dumps(answer, JSON_INDENT(4));
+    json_array_foreach(json_object_get(response, "handlers"), i, h) json_object_set_new(h, "options", json_object());
+    if (json_object_get(response, "options"))
+        json_object_set_new(response, "options", json_object());
+    char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(out, text ? text : "{}");
     free(text);
-    json_decref(answer);
+    json_decref(response);
 }
 
 /* Kapacitor's client for Go escapes the links of events once more. */
-static enum kap_status show_event(struct kap_topics *topics, struct kap_request *rq, const struct target *t,
-                                  struct kap_json *j, struct kap_error *err)
+static enum kap_status write_event(struct kap_topics *topics, struct kap_request *rq, const struct target *t,
+                                   struct kap_json *j, struct kap_error *err)
 {
     const enum kap_status st = kap_topics_event_json(topics, t->topic, t->id, j, err);
     if (st != KAP_ENOTFOUND || !memchr(t->id.p, '%', t->id.n))
         return st;
-    return kap_topics_event_json(topics, t->topic, kap_unescaped(rq, t->id), j, NULL) == KAP_OK ? KAP_OK : st;
+    return kap_topics_event_json(topics, t->topic, kap_path_unescape(rq, t->id), j, NULL) == KAP_OK ? KAP_OK : st;
 }
 
-static void show(void *ctx, struct kap_request *rq)
+static void show_target(void *ctx, struct kap_request *rq)
 {
     struct kap_topics *topics = ((const struct kap_api *)ctx)->topics;
     const struct target t = read_target(ctx, rq);
@@ -118,20 +118,20 @@ static void show(void *ctx, struct kap_request *rq)
     case EVENTS:
         st = kap_topics_events_json(topics, t.topic, kap_request_query(rq, "min-level"), !brief, &j, &err);
         break;
-    case ONE_EVENT: st = show_event(topics, rq, &t, &j, &err); break;
+    case ONE_EVENT: st = write_event(topics, rq, &t, &j, &err); break;
     case HANDLERS:
-        st = kap_topics_handlers_json(topics, self_link(rq), t.topic, kap_request_query(rq, "pattern"), &j, &err);
+        st = kap_topics_handlers_json(topics, make_self_link(rq), t.topic, kap_request_query(rq, "pattern"), &j, &err);
         break;
     case ONE_HANDLER: st = kap_topics_handler_json(topics, t.topic, t.id, &j, &err); break;
     }
     if (hides_options)
         write_without_options(kap_request_out(rq), kap_json_tree_done(&j));
-    answer(rq, st, &err);
+    send_result(rq, st, &err);
 }
 
 /* --- handlers --- */
 
-static void show_spec(const struct kap_api *api, struct kap_request *rq, const struct kap_handler_spec *spec)
+static void reply_with_spec(const struct kap_api *api, struct kap_request *rq, const struct kap_handler_spec *spec)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%s/%s", spec->topic, spec->id);
     struct kap_json_tree tree;
@@ -147,7 +147,8 @@ static void show_spec(const struct kap_api *api, struct kap_request *rq, const s
 }
 
 /* The spec in a body; false: answered. */
-static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *complaint, struct kap_handler_spec *ret)
+static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *error_prefix,
+                      struct kap_handler_spec *ret)
 {
     const struct kap_str body = kap_request_body(rq);
     KAP_AUTO_FREE char *name = kap_strndup(topic.p, topic.n);
@@ -155,14 +156,14 @@ static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *
     json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
     if (json == NULL) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
-        kap_json_problem(body, &problem);
-        kap_reply_error(rq, 400, "%s: %s", complaint, problem.p);
+        kap_json_describe_error(body, &problem);
+        kap_reply_error(rq, 400, "%s: %s", error_prefix, problem.p);
         return false;
     }
     const enum kap_status st = kap_handler_spec_read(json, name, ret, &err);
     json_decref(json);
     if (st != KAP_OK) {
-        kap_reply_error(rq, 400, "%s: %s", complaint, err.msg);
+        kap_reply_error(rq, 400, "%s: %s", error_prefix, err.msg);
         return false;
     }
     if (kap_handler_spec_check(ret, &err) != KAP_OK) {
@@ -173,8 +174,8 @@ static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *
     return true;
 }
 
-static enum kap_status check_host(const struct kap_api *api, const struct kap_request *rq,
-                                  const struct kap_handler_spec *spec, struct kap_error *err)
+static enum kap_status check_host_access(const struct kap_api *api, const struct kap_request *rq,
+                                         const struct kap_handler_spec *spec, struct kap_error *err)
 {
     const struct kap_handler_type *const *t = api->handler_types;
     while (t && *t && strcmp((*t)->kind, spec->kind) != 0)
@@ -189,17 +190,17 @@ static enum kap_status check_host(const struct kap_api *api, const struct kap_re
     return kap_host_check_handler(kap_api_get_access(api, rq), *t, options, err);
 }
 
-static void put_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
-                     const char *old_id)
+static void store_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
+                       const char *old_id)
 {
     struct kap_error err;
-    if (check_host(api, rq, spec, &err) != KAP_OK) {
+    if (check_host_access(api, rq, spec, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         kap_handler_spec_done(spec);
         return;
     }
     if (kap_topic_handlers_put(api->handlers, spec, old_id, &err) == KAP_OK)
-        show_spec(api, rq, spec);
+        reply_with_spec(api, rq, spec);
     else
         kap_reply_error(rq, 500, "failed to %s handler: %s", old_id ? "update" : "create", err.msg);
     kap_handler_spec_done(spec);
@@ -210,7 +211,7 @@ static void create_handler(void *ctx, struct kap_request *rq)
     const struct target t = read_target(ctx, rq);
     struct kap_handler_spec spec;
     if (read_spec(rq, t.topic, "invalid handler json", &spec))
-        put_spec(ctx, rq, &spec, NULL);
+        store_spec(ctx, rq, &spec, NULL);
 }
 
 /* The stored one; false: answered. */
@@ -237,7 +238,7 @@ static void replace_handler(void *ctx, struct kap_request *rq)
     if (!find_spec(ctx, rq, &t, &old))
         return;
     if (read_spec(rq, t.topic, "failed to unmarshal JSON", &spec))
-        put_spec(ctx, rq, &spec, old.id);
+        store_spec(ctx, rq, &spec, old.id);
     kap_handler_spec_done(&old);
 }
 
@@ -252,7 +253,7 @@ static json_t *read_patch(struct kap_request *rq)
     if (patch)
         kap_buf_addf(&problem, "json: cannot unmarshal %s into Go value of type jsonpatch.Patch", kap_json_type(patch));
     else
-        kap_json_problem(body, &problem);
+        kap_json_describe_error(body, &problem);
     json_decref(patch);
     kap_reply_error(rq, 400, "invalid patch json: %s", problem.p);
     return NULL;
@@ -285,7 +286,7 @@ static enum kap_status apply_patch(const struct kap_handler_spec *old, const jso
 }
 
 /* false: answered. */
-static bool patched(struct kap_request *rq, const struct kap_handler_spec *old, struct kap_handler_spec *ret)
+static bool read_patched_spec(struct kap_request *rq, const struct kap_handler_spec *old, struct kap_handler_spec *ret)
 {
     int code;
     struct kap_error err;
@@ -305,8 +306,8 @@ static void patch_handler(void *ctx, struct kap_request *rq)
     struct kap_handler_spec old, spec;
     if (!find_spec(ctx, rq, &t, &old))
         return;
-    if (patched(rq, &old, &spec))
-        put_spec(ctx, rq, &spec, old.id);
+    if (read_patched_spec(rq, &old, &spec))
+        store_spec(ctx, rq, &spec, old.id);
     kap_handler_spec_done(&old);
 }
 
@@ -318,7 +319,7 @@ static void delete_topic(const struct kap_api *api, struct kap_str topic, struct
     kap_reply(rq, kap_alerts_await_commands(api->alerts) ? 204 : 202);
 }
 
-static void delete_any(void *ctx, struct kap_request *rq)
+static void delete_target(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct target t = read_target(ctx, rq);
@@ -337,10 +338,10 @@ static void delete_any(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_topics[] = {
     { "GET", "/alerts/topics", list_topics, KAP_FOR_API, 0, "pattern min-level" },
-    { "GET", "/alerts/topics/", show, KAP_FOR_API, 0, "pattern min-level details" },
+    { "GET", "/alerts/topics/", show_target, KAP_FOR_API, 0, "pattern min-level details" },
     { "POST", "/alerts/topics/", create_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "PUT", "/alerts/topics/", replace_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "PATCH", "/alerts/topics/", patch_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/alerts/topics/", delete_any, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/alerts/topics/", delete_target, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "config/definitions/users.h"
 
-static void put_link(struct kap_json *j, const struct kap_user *u)
+static void write_link(struct kap_json *j, const struct kap_user *u)
 {
     kap_json_link_to(j, "link", KAP_HTTP_BASE "/users/", u->name);
 }
@@ -25,11 +25,11 @@ void kap_json_put_permissions(struct kap_json *j, unsigned bits)
 
 static const struct kap_str all_fields[] = { { "link", 4 }, { "name", 4 }, { "type", 4 }, { "permissions", 11 } };
 
-static bool put_field(struct kap_json *j, const void *entry, struct kap_str field)
+static bool write_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_user *u = entry;
     if (kap_str_is(field, "link")) {
-        put_link(j, u);
+        write_link(j, u);
         return true;
     }
     if (!kap_str_is(field, "name") && !kap_str_is(field, "type") && !kap_str_is(field, "permissions"))
@@ -44,13 +44,13 @@ static bool put_field(struct kap_json *j, const void *entry, struct kap_str fiel
     return true;
 }
 
-static void answer_user(struct kap_request *rq, const struct kap_user *u)
+static void reply_with_user(struct kap_request *rq, const struct kap_user *u)
 {
-    kap_reply_entry(rq, 200, all_fields, KAP_COUNT(all_fields), u, put_field);
+    kap_reply_entry(rq, 200, all_fields, KAP_COUNT(all_fields), u, write_field);
 }
 
 /* False: answered. */
-static bool has_name(struct kap_request *rq)
+static bool require_name(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n > 0)
         return true;
@@ -65,7 +65,7 @@ static void list_users(void *ctx, struct kap_request *rq)
     struct kap_user *list;
     size_t n;
     struct kap_error err;
-    if (!kap_list_query(rq, &q))
+    if (!kap_list_query_read(rq, &q))
         return;
     if (kap_users_list(api->users, q.pattern, q.offset, q.limit, kap_request_arena(rq), &list, &n, &err) != KAP_OK) {
         KAP_AUTO_BUF struct kap_buf quoted = { 0 };
@@ -73,8 +73,8 @@ static void list_users(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "invalid pattern %s: %s", quoted.p, err.msg);
         return;
     }
-    q.id = KAP_STR("name");
-    kap_reply_list(rq, "users", &q, all_fields, KAP_COUNT(all_fields), list, sizeof *list, n, put_field);
+    q.id_field = KAP_STR("name");
+    kap_reply_list(rq, "users", &q, all_fields, KAP_COUNT(all_fields), list, sizeof *list, n, write_field);
 }
 
 static void show_user(void *ctx, struct kap_request *rq)
@@ -82,10 +82,10 @@ static void show_user(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_user u;
     struct kap_error err;
-    if (!has_name(rq))
+    if (!require_name(rq))
         return;
     if (kap_users_get(api->users, kap_request_tail(rq), kap_request_arena(rq), &u, &err) == KAP_OK)
-        answer_user(rq, &u);
+        reply_with_user(rq, &u);
     else
         kap_reply_failure(rq, err.status, &err);
 }
@@ -137,7 +137,7 @@ static json_t *read_body(struct kap_request *rq)
     return NULL;
 }
 
-static bool is_complete(struct kap_request *rq, struct kap_str name, struct kap_str password)
+static bool check_name_and_password(struct kap_request *rq, struct kap_str name, struct kap_str password)
 {
     KAP_AUTO_BUF struct kap_buf quoted = { 0 };
     kap_buf_addq(&quoted, name);
@@ -152,20 +152,20 @@ static bool is_complete(struct kap_request *rq, struct kap_str name, struct kap_
     return false;
 }
 
-static void create(const struct kap_api *api, struct kap_request *rq, const json_t *body)
+static void create_from_body(const struct kap_api *api, struct kap_request *rq, const json_t *body)
 {
     const struct kap_str password = kap_body_str(body, "password");
     struct kap_user u = { .name = kap_body_str(body, "name") };
     const bool *admin;
     const unsigned *permissions;
     struct kap_error err;
-    if (!is_complete(rq, u.name, password) || !read_admin(rq, body, &u.admin, &admin) ||
+    if (!check_name_and_password(rq, u.name, password) || !read_admin(rq, body, &u.admin, &admin) ||
         !kap_body_read_permissions(rq, body, &u.permissions, &permissions))
         return;
     if (!u.admin && !kap_request_is_admin(rq)) /* accepted because there is no admin yet */
         kap_reply_error(rq, 403, "the first user must be of type admin");
     else if (kap_users_create(api->users, &u, password, &err) == KAP_OK)
-        answer_user(rq, &u);
+        reply_with_user(rq, &u);
     else
         kap_reply_error(rq,
                         err.status == KAP_EINVAL   ? 400
@@ -178,11 +178,11 @@ static void create_user(void *ctx, struct kap_request *rq)
 {
     json_t *body = read_body(rq);
     if (body)
-        create(ctx, rq, body);
+        create_from_body(ctx, rq, body);
     json_decref(body);
 }
 
-static void update(const struct kap_api *api, struct kap_request *rq, const json_t *body)
+static void update_from_body(const struct kap_api *api, struct kap_request *rq, const json_t *body)
 {
     const struct kap_str name = kap_request_tail(rq);
     struct kap_user_change change = { .password = kap_body_str(body, "password") };
@@ -195,7 +195,7 @@ static void update(const struct kap_api *api, struct kap_request *rq, const json
     if (st == KAP_OK)
         st = kap_users_get(api->users, name, kap_request_arena(rq), &u, &err);
     if (st == KAP_OK)
-        answer_user(rq, &u);
+        reply_with_user(rq, &u);
     else
         kap_reply_error(rq, st == KAP_ENOTFOUND || st == KAP_EINVAL ? kap_api_http_status(st) : 500,
                         "failed to update user: %s", err.msg);
@@ -203,11 +203,11 @@ static void update(const struct kap_api *api, struct kap_request *rq, const json
 
 static void update_user(void *ctx, struct kap_request *rq)
 {
-    if (!has_name(rq))
+    if (!require_name(rq))
         return;
     json_t *body = read_body(rq);
     if (body)
-        update(ctx, rq, body);
+        update_from_body(ctx, rq, body);
     json_decref(body);
 }
 
@@ -215,7 +215,7 @@ static void delete_user(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (!has_name(rq))
+    if (!require_name(rq))
         return;
     if (kap_users_drop(api->users, kap_request_tail(rq), &err) == KAP_OK)
         kap_reply(rq, 204);

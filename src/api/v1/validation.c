@@ -43,7 +43,7 @@ void kap_reply_findings(struct kap_request *rq, json_t *findings)
 /* --- PromQL, which only the store can parse --- */
 
 #define QUERY_TIMEOUT_NS (10 * KAP_S)
-#define QUERIES_NS (20 * KAP_S) /* No query begins later, because clients wait for a minute. */
+#define ALL_QUERIES_NS (20 * KAP_S) /* No query begins later, because clients wait for a minute. */
 
 /* The store has no samples of 1970, so the query costs it little more than parsing. */
 static enum kap_status try_expression(struct kap_prometheus *client, struct kap_str text, struct kap_error *err)
@@ -66,10 +66,10 @@ static void add_store_finding(json_t *findings, const char *id, bool is_error, c
 }
 
 /* A refusal is an error of the expression only if the store accepts another one. Any other failure ends the check. */
-static void ask_store(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
-                      json_t *findings)
+static void check_expressions(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
+                              json_t *findings)
 {
-    const int64_t end_ns = kap_clock_mono(api->clock) + QUERIES_NS;
+    const int64_t end_ns = kap_clock_mono(api->clock) + ALL_QUERIES_NS;
     const json_t *text;
     const char *id;
     store.timeout_ns = KAP_MIN(store.timeout_ns, QUERY_TIMEOUT_NS);
@@ -109,7 +109,7 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
         add_store_finding(findings, json_object_iter_key(json_object_iter(expressions)), false,
                           "that needs the permission api");
     else if (store)
-        ask_store(api, *store, expressions, findings);
+        check_expressions(api, *store, expressions, findings);
     return findings;
 }
 
@@ -130,11 +130,11 @@ static void check_definitions(void *ctx, struct kap_request *rq)
             return;
         }
     }
-    json_t *answer = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
-    KAP_AUTO_FREE char *text = json_dumps(answer, JSON_INDENT(4));
+    json_t *response = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
+    KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(kap_request_out(rq), text);
     kap_reply_body(rq, 200, NULL);
-    json_decref(answer);
+    json_decref(response);
     json_decref(proposal);
 }
 

@@ -8,15 +8,15 @@
 #include "cluster/membership/cluster_api.h"
 #include "tasks/task.h"
 
-struct vars {
+struct vars_writer {
     struct kap_json *j;
     size_t n; /* of statistics written */
 };
 
 /* A statistic: {"name", "tags": {..}, "values": {..}} under a key of its own. */
-static void put_begin(void *ctx, const char *name, const char *const *tags)
+static void write_stat_begin(void *ctx, const char *name, const char *const *tags)
 {
-    struct vars *v = ctx;
+    struct vars_writer *v = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%s-%zu", name, v->n++);
     kap_json_keyn(v->j, kap_buf_str(&key));
@@ -31,54 +31,55 @@ static void put_begin(void *ctx, const char *name, const char *const *tags)
     kap_json_object(v->j);
 }
 
-static void put_value(void *ctx, const char *name, int64_t value)
+static void write_stat_int(void *ctx, const char *name, int64_t value)
 {
-    const struct vars *v = ctx;
+    const struct vars_writer *v = ctx;
     kap_json_member_i64(v->j, name, value);
 }
 
-static void put_real(void *ctx, const char *name, double value)
+static void write_stat_real(void *ctx, const char *name, double value)
 {
-    const struct vars *v = ctx;
+    const struct vars_writer *v = ctx;
     kap_json_member_f64(v->j, name, value);
 }
 
 /* "28.5µs": Telegraf's input ends the whole agent when it finds anything but such a text. */
-static void put_time(void *ctx, const char *name, int64_t ns)
+static void write_stat_duration(void *ctx, const char *name, int64_t ns)
 {
-    const struct vars *v = ctx;
+    const struct vars_writer *v = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_duration_format_go(&text, ns);
     kap_json_member_str(v->j, name, kap_buf_str(&text));
 }
 
-static void put_end(void *ctx)
+static void write_stat_end(void *ctx)
 {
-    const struct vars *v = ctx;
+    const struct vars_writer *v = ctx;
     kap_json_object_end(v->j);
     kap_json_object_end(v->j);
 }
 
-static void write_memory(struct vars *v)
+static void write_memory(struct vars_writer *v)
 {
     struct kap_process_stats p;
-    kap_process_stats(&p);
+    kap_process_read_stats(&p);
     kap_json_key(v->j, "memstats");
     kap_json_object(v->j);
-    kap_api_each_memory(&p, "HeapInuse", put_value, v);
-    static const char *const of_go[] = { "StackInuse", "StackSys", "MSpanInuse", "MSpanSys", "MCacheInuse", "MCacheSys",
-                                         "GCSys",      "OtherSys", "NextGC",     "LastGC",   "BuckHashSys" };
-    for (size_t i = 0; i < KAP_COUNT(of_go); i++)
-        put_value(v, of_go[i], 0);
-    put_real(v, "GCCPUFraction", 0);
+    kap_api_each_memory(&p, "HeapInuse", write_stat_int, v);
+    static const char *const go_only_names[] = { "StackInuse",  "StackSys",  "MSpanInuse", "MSpanSys",
+                                                 "MCacheInuse", "MCacheSys", "GCSys",      "OtherSys",
+                                                 "NextGC",      "LastGC",    "BuckHashSys" };
+    for (size_t i = 0; i < KAP_COUNT(go_only_names); i++)
+        write_stat_int(v, go_only_names[i], 0);
+    write_stat_real(v, "GCCPUFraction", 0);
     kap_json_object_end(v->j);
 }
 
-static void write_texts(const struct kap_api *api, struct kap_json *j)
+static void write_identity(const struct kap_api *api, struct kap_json *j)
 {
     kap_uuid cluster_id = "", server_id = "";
     KAP_AUTO_BUF struct kap_buf cmdline = { 0 };
-    kap_process_file("/proc/self/cmdline", &cmdline);
+    kap_process_read_file("/proc/self/cmdline", &cmdline);
     kap_cluster_get_ids(api->cluster, cluster_id, server_id);
     const struct {
         const char *key, *v;
@@ -98,14 +99,15 @@ static void write_texts(const struct kap_api *api, struct kap_json *j)
 
 static void show_vars(void *ctx, struct kap_request *rq)
 {
-    static const struct kap_stats_form form = { put_begin, put_value, put_end, put_real, put_time };
+    static const struct kap_stats_form form = { write_stat_begin, write_stat_int, write_stat_end, write_stat_real,
+                                                write_stat_duration };
     const struct kap_api *api = ctx;
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
     struct kap_json j;
-    struct vars v = { .j = &j };
+    struct vars_writer v = { .j = &j };
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    write_texts(api, &j);
+    write_identity(api, &j);
     kap_json_member_u64(&j, "num_tasks", counts.tasks);
     kap_json_member_u64(&j, "num_enabled_tasks", counts.enabled);
     kap_json_member_u64(&j, "num_subscriptions", kap_api_subscription_count(api));

@@ -13,35 +13,36 @@
 #include "stream/engine/control_entries.h"
 #include "stream/engine/ordered_input.h"
 
-#define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
+#define WRITE_ROUTE_FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
-#define WAIT_NS (3700 * KAP_MS)   /* With the delay of watch() that is under 4 s. Telegraf waits 5 s for an answer. */
-#define LEAST_WAIT_NS (2 * KAP_S) /* after a body that took long to arrive */
-#define COMMIT_NS_A_POINT 20000   /* A huge write gets more time in a cluster, or it might never be confirmed. */
+#define MAX_WAIT_NS \
+    (3700 * KAP_MS) /* With the delay of check_deadline() that is under 4 s. Telegraf waits 5 s for an answer. */
+#define MIN_WAIT_NS (2 * KAP_S)   /* after a body that took long to arrive */
+#define COMMIT_NS_PER_POINT 20000 /* A huge write gets more time in a cluster, or it might never be confirmed. */
 
-struct pending {
+struct pending_write {
     const struct kap_api *api;
     struct kap_input *input;
     struct kap_request *rq;
     struct kap_write write;
-    size_t points;
+    size_t npoints;
     const char *bad_lines; /* what was left out; NULL: nothing */
-    struct kap_write_responses answers;
-    bool goes_to_others;    /* the input belongs into the log of a cluster */
+    struct kap_write_responses responses;
+    bool needs_replication; /* the input belongs into the log of a cluster */
     enum kap_status status; /* the answer of the cluster, and its reason */
     const char *why;
     /* It is never refused for its wait: the client does not repeat writes. */
     bool must_be_taken;
-    int64_t until_ns; /* the age of the request at which it is refused */
+    int64_t max_age_ns; /* the age of the request at which it is refused */
 };
 
-static void accepted(const struct pending *p)
+static void acknowledge_write(const struct pending_write *p)
 {
-    kap_httpd_stats(kap_request_server(p->rq))->points_ok += p->points;
+    kap_httpd_stats(kap_request_server(p->rq))->points_ok += p->npoints;
     if (p->bad_lines)
-        p->answers.taken_partly(p->rq, p->answers.ctx, p->bad_lines);
-    else if (p->answers.taken)
-        p->answers.taken(p->rq, p->answers.ctx);
+        p->responses.on_partly_accepted(p->rq, p->responses.ctx, p->bad_lines);
+    else if (p->responses.on_accepted)
+        p->responses.on_accepted(p->rq, p->responses.ctx);
     else
         kap_reply(p->rq, 204);
 }
@@ -60,136 +61,136 @@ void kap_write_report_overload(void *api, struct kap_str database)
 
 /* --- waiting for room, and for the other members --- */
 
-static void refuse_waiting(struct pending *p, const char *why)
+static void refuse_waiting(struct pending_write *p, const char *why)
 {
     kap_request_report_overload(p->rq);
     kap_input_free(p->input);
-    p->answers.refused(p->api, p->rq, &p->write, 503, why);
+    p->responses.on_refused(p->api, p->rq, &p->write, 503, why);
     kap_request_resume(p->rq);
 }
 
-static void try_again(void *ctx, struct kap_request *rq);
+static void retry_submit(void *ctx, struct kap_request *rq);
 
 /* On a worker of the engine, which must not be called from here. */
-static void there_is_room(void *arg)
+static void on_queue_space(void *arg)
 {
-    struct pending *p = arg;
-    kap_request_later(p->rq, try_again);
+    struct pending_write *p = arg;
+    kap_request_run_in_pool(p->rq, retry_submit);
 }
 
-static void answer_client(void *ctx, struct kap_request *rq)
+static void send_cluster_result(void *ctx, struct kap_request *rq)
 {
-    struct pending *p = kap_request_data(rq);
+    struct pending_write *p = kap_request_data(rq);
     if (p->status == KAP_OK)
-        accepted(p);
+        acknowledge_write(p);
     else
-        p->answers.refused(p->api, rq, &p->write,
-                           p->status == KAP_ELIMIT   ? 413
-                           : p->status == KAP_EINVAL ? 400
-                                                     : 503,
-                           p->why);
+        p->responses.on_refused(p->api, rq, &p->write,
+                                p->status == KAP_ELIMIT   ? 413
+                                : p->status == KAP_EINVAL ? 400
+                                                          : 503,
+                                p->why);
     kap_request_resume(rq);
 }
 
 static void on_forwarded(void *ctx, enum kap_status status, const char *why)
 {
-    struct pending *p = ctx;
+    struct pending_write *p = ctx;
     p->status = status;
     p->why = why;
-    kap_request_later(p->rq, answer_client);
+    kap_request_run_in_pool(p->rq, send_cluster_result);
 }
 
 static bool has_client_left(void *ctx)
 {
-    return kap_request_client_left(((const struct pending *)ctx)->rq);
+    return kap_request_client_left(((const struct pending_write *)ctx)->rq);
 }
 
-/* Once the engine has been given there_is_room(), another thread may have the request. */
-static void go_on(struct pending *p)
+/* Once the engine has been given on_queue_space(), another thread may have the request. */
+static void try_submit(struct pending_write *p)
 {
     const struct kap_api *api = p->api;
-    if (!p->goes_to_others) {
-        if (!kap_engine_submit(api->engine, p->input, there_is_room, p))
+    if (!p->needs_replication) {
+        if (!kap_engine_submit(api->engine, p->input, on_queue_space, p))
             return;
-        accepted(p);
+        acknowledge_write(p);
         kap_request_resume(p->rq);
-    } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
-        kap_cluster_input_send_input(api->order, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, has_client_left,
-                                     p);
+    } else if (kap_engine_has_capacity(api->engine, p->input, on_queue_space, p)) {
+        kap_cluster_input_send_input(api->cluster_input, KAP_STEAL(p->input), p->must_be_taken, on_forwarded,
+                                     has_client_left, p);
     }
 }
 
-static bool is_given_up(const struct pending *p)
+static bool should_stop_waiting(const struct pending_write *p)
 {
-    return !p->must_be_taken && (kap_request_age_ns(p->rq) > p->until_ns || kap_request_client_left(p->rq));
+    return !p->must_be_taken && (kap_request_age_ns(p->rq) > p->max_age_ns || kap_request_client_left(p->rq));
 }
 
-static void try_again(void *ctx, struct kap_request *rq)
+static void retry_submit(void *ctx, struct kap_request *rq)
 {
-    struct pending *p = kap_request_data(rq);
+    struct pending_write *p = kap_request_data(rq);
     if (!p->must_be_taken && kap_request_client_left(rq))
-        refuse_waiting(p, KAP_HTTP_BEHIND);
+        refuse_waiting(p, KAP_HTTP_TASKS_LAGGING);
     else
-        go_on(p);
+        try_submit(p);
 }
 
 /* Without a sign of overload the write waits for a new leader, for which the cluster has its own limit. */
-static bool is_commit_overdue(const struct pending *p)
+static bool is_commit_overdue(const struct pending_write *p)
 {
-    return p->goes_to_others && !p->must_be_taken &&
-           kap_request_age_ns(p->rq) > p->until_ns + (int64_t)p->points * COMMIT_NS_A_POINT &&
+    return p->needs_replication && !p->must_be_taken &&
+           kap_request_age_ns(p->rq) > p->max_age_ns + (int64_t)p->npoints * COMMIT_NS_PER_POINT &&
            (kap_request_get_queued_ns(p->rq) > 0 || !kap_engine_is_idle(p->api->engine));
 }
 
 /* On the connection's thread. The request is its own only once the wait is cancelled. */
-static void watch(void *ctx)
+static void check_deadline(void *ctx)
 {
-    struct pending *p = ctx;
-    if (is_given_up(p) && kap_engine_cancel_wait(p->api->engine, p))
-        refuse_waiting(p, KAP_HTTP_BEHIND);
-    else if (is_commit_overdue(p) && kap_cluster_input_cancel_wait(p->api->order, p))
+    struct pending_write *p = ctx;
+    if (should_stop_waiting(p) && kap_engine_cancel_wait(p->api->engine, p))
+        refuse_waiting(p, KAP_HTTP_TASKS_LAGGING);
+    else if (is_commit_overdue(p) && kap_cluster_input_cancel_wait(p->api->cluster_input, p))
         refuse_waiting(p, "the tasks are behind: try again at any member; the points count once");
 }
 
-static void suspend(const struct pending *now)
+static void suspend_write(const struct pending_write *original)
 {
-    struct pending *p = KAP_ARENA_NEW(kap_request_arena(now->rq), struct pending);
-    *p = *now;
+    struct pending_write *p = KAP_ARENA_NEW(kap_request_arena(original->rq), struct pending_write);
+    *p = *original;
     p->must_be_taken = kap_request_is_subscription(p->rq);
-    p->until_ns = KAP_MAX(WAIT_NS, kap_request_age_ns(p->rq) - kap_request_get_queued_ns(p->rq) + LEAST_WAIT_NS);
+    p->max_age_ns = KAP_MAX(MAX_WAIT_NS, kap_request_age_ns(p->rq) - kap_request_get_queued_ns(p->rq) + MIN_WAIT_NS);
     kap_request_set_data(p->rq, p);
-    kap_request_watch(p->rq, watch, p);
+    kap_request_watch(p->rq, check_deadline, p);
     kap_request_suspend(p->rq);
-    go_on(p);
+    try_submit(p);
 }
 
-static void submit(const struct pending *now)
+static void submit_write(const struct pending_write *p)
 {
-    if (!now->goes_to_others && kap_engine_submit(now->api->engine, now->input, NULL, NULL))
-        accepted(now);
+    if (!p->needs_replication && kap_engine_submit(p->api->engine, p->input, NULL, NULL))
+        acknowledge_write(p);
     else
-        suspend(now);
+        suspend_write(p);
 }
 
-static bool has_members(const struct kap_api *api)
+static bool is_clustered(const struct kap_api *api)
 {
-    return api->order && kap_cluster_input_has_members(api->order);
+    return api->cluster_input && kap_cluster_input_has_members(api->cluster_input);
 }
 
-static bool is_wide(struct kap_str s)
+static bool is_utf16(struct kap_str s)
 {
     return s.n > 2 && (memcmp(s.p, "\xff\xfe", 2) == 0 || memcmp(s.p, "\xfe\xff", 2) == 0);
 }
 
 /* --- while a body is received --- */
 
-enum { MARK_BYTES = 3 }; /* that may say what encoding a text has */
+enum { BOM_BYTES = 3 }; /* that may say what encoding a text has */
 
 struct intake {
     struct kap_input *input; /* NULL: it has gone on */
     size_t bytes;
-    char start[MARK_BYTES];
-    bool is_wide;
+    char start[BOM_BYTES];
+    bool is_utf16;
 };
 
 static bool is_traced(const struct kap_api *api)
@@ -198,19 +199,19 @@ static bool is_traced(const struct kap_api *api)
     return http && http->write_tracing;
 }
 
-void *kap_write_intake(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given)
+void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given)
 {
     struct kap_write w = *given;
     if (is_traced(api)) /* the log needs the whole text */
         return NULL;
     w.rp = w.rp.n ? w.rp : api->default_rp;
-    w.is_ordered = has_members(api);
+    w.is_ordered = is_clustered(api);
     if (w.db.n == 0 || !kap_request_may_write(rq, w.db))
         return NULL;
     const char *length = kap_request_header(rq, "Content-Length");
     int64_t n;
     if (length && kap_str_to_i64(kap_str(length), &n) && n > 0)
-        w.expected = (size_t)n;
+        w.expected_bytes = (size_t)n;
     struct kap_input *input = kap_engine_parse_pieces(api->engine, &w);
     if (!input)
         return NULL;
@@ -221,32 +222,32 @@ void *kap_write_intake(const struct kap_api *api, struct kap_request *rq, const 
 
 /* The first characters, without a byte-order mark: they wait until there are enough to recognise the format, or no
  * more arrive. */
-static void look_at_start(struct intake *i)
+static void parse_first_bytes(struct intake *i)
 {
-    const struct kap_str start = kap_strn(i->start, KAP_MIN(i->bytes, (size_t)MARK_BYTES));
-    const size_t mark = kap_utf8_mark(start);
-    i->is_wide = is_wide(start);
-    if (!i->is_wide)
-        kap_input_piece(i->input, kap_strn(start.p + mark, start.n - mark));
+    const struct kap_str start = kap_strn(i->start, KAP_MIN(i->bytes, (size_t)BOM_BYTES));
+    const size_t bom_bytes = kap_utf8_bom_length(start);
+    i->is_utf16 = is_utf16(start);
+    if (!i->is_utf16)
+        kap_input_add_piece(i->input, kap_strn(start.p + bom_bytes, start.n - bom_bytes));
 }
 
 void kap_write_intake_piece(void *intake, struct kap_str text)
 {
     struct intake *i = intake;
-    for (; text.n && i->bytes < MARK_BYTES; text = kap_strn(text.p + 1, text.n - 1)) {
+    for (; text.n && i->bytes < BOM_BYTES; text = kap_strn(text.p + 1, text.n - 1)) {
         i->start[i->bytes++] = *text.p;
-        if (i->bytes == MARK_BYTES)
-            look_at_start(i);
+        if (i->bytes == BOM_BYTES)
+            parse_first_bytes(i);
     }
     i->bytes += text.n;
-    if (!i->is_wide)
-        kap_input_piece(i->input, text);
+    if (!i->is_utf16)
+        kap_input_add_piece(i->input, text);
 }
 
-size_t kap_write_intake_held(void *intake)
+size_t kap_write_intake_bytes(void *intake)
 {
     const struct intake *i = intake;
-    return i->input ? kap_input_held(i->input) : 0;
+    return i->input ? kap_input_bytes(i->input) : 0;
 }
 
 void kap_write_intake_done(void *intake)
@@ -256,44 +257,44 @@ void kap_write_intake_done(void *intake)
 }
 
 void kap_api_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given,
-                   const struct kap_write_responses *answers)
+                   const struct kap_write_responses *responses)
 {
     struct kap_httpd_stats *st = kap_httpd_stats(kap_request_server(rq));
     struct kap_write w = *given;
-    const size_t mark = kap_utf8_mark(w.body); /* of a file that an editor saved */
-    w.body = kap_strn(w.body.p + mark, w.body.n - mark);
+    const size_t bom_bytes = kap_utf8_bom_length(w.body); /* of a file that an editor saved */
+    w.body = kap_strn(w.body.p + bom_bytes, w.body.n - bom_bytes);
     w.rp = w.rp.n ? w.rp : api->default_rp;
     w.now_ns = kap_clock_wall(api->clock);
-    w.is_ordered = has_members(api);
+    w.is_ordered = is_clustered(api);
     struct intake *intake = kap_request_intake(rq);
     st->write_requests++;
     const size_t bytes = intake ? intake->bytes : w.body.n;
     st->write_bytes += bytes;
     if (!kap_request_may_write(rq, w.db)) {
-        answers->refused(api, rq, &w, 401,
-                         kap_arena_printf(kap_request_arena(rq),
-                                          "\"%.*s\" user is not authorized to write to database \"%.*s\"",
-                                          KAP_STR_ARG(kap_request_user(rq)), KAP_STR_ARG(w.db)));
+        responses->on_refused(api, rq, &w, 401,
+                              kap_arena_printf(kap_request_arena(rq),
+                                               "\"%.*s\" user is not authorized to write to database \"%.*s\"",
+                                               KAP_STR_ARG(kap_request_user(rq)), KAP_STR_ARG(w.db)));
         return;
     }
-    KAP_AUTO_BUF struct kap_buf outside = { 0 };
-    if (kap_api_is_waiting(api, true, &outside)) {
-        answers->refused(api, rq, &w, 503, outside.p);
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    if (kap_api_is_waiting(api, true, &reason)) {
+        responses->on_refused(api, rq, &w, 503, reason.p);
         return;
     }
     /* A member that was removed has no other members any more, and none of its tasks would get the points. */
-    const char *refusal = api->order && !w.is_ordered && !kap_request_is_subscription(rq)
-                              ? kap_cluster_input_get_refusal(api->order, w.db)
+    const char *refusal = api->cluster_input && !w.is_ordered && !kap_request_is_subscription(rq)
+                              ? kap_cluster_input_get_refusal(api->cluster_input, w.db)
                               : NULL;
     if (refusal) {
-        answers->refused(api, rq, &w, 503, refusal);
+        responses->on_refused(api, rq, &w, 503, refusal);
         return;
     }
     if (is_traced(api) && !w.remote_write)
         kap_log(KAP_LOG_DEBUG, "http", "write body received", kap_kv_n("db", w.db), kap_kv_n("rp", w.rp),
                 kap_kv_n("body", w.body));
-    if (is_wide(w.body) || (intake && intake->is_wide)) {
-        answers->refused(api, rq, &w, 400, "the text is UTF-16, as Windows saves it: line protocol is UTF-8");
+    if (is_utf16(w.body) || (intake && intake->is_utf16)) {
+        responses->on_refused(api, rq, &w, 400, "the text is UTF-16, as Windows saves it: line protocol is UTF-8");
         return;
     }
     struct kap_input *input;
@@ -301,30 +302,32 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     struct kap_error err;
     enum kap_status parsed;
     if (intake) {
-        if (intake->bytes < MARK_BYTES)
-            look_at_start(intake);
+        if (intake->bytes < BOM_BYTES)
+            parse_first_bytes(intake);
         input = KAP_STEAL(intake->input);
         parsed = kap_input_end(&input, &points, &err);
     } else {
         parsed = kap_engine_parse(api->engine, &w, &input, &points, &err);
     }
     if (!input) {
-        answers->refused(api, rq, &w, parsed == KAP_EINVAL ? 400 : 500, err.msg);
-    } else if (!kap_request_hold(rq, kap_input_held(input))) {
+        responses->on_refused(api, rq, &w, parsed == KAP_EINVAL ? 400 : 500, err.msg);
+    } else if (!kap_request_charge_memory(rq, kap_input_bytes(input))) {
         kap_input_free(input);
         kap_request_report_overload(rq);
-        answers->refused(api, rq, &w, 503, KAP_HTTP_NO_ROOM);
+        responses->on_refused(api, rq, &w, 503, KAP_HTTP_NO_MEMORY);
     } else if (w.db.n == 0) {
         kap_input_free(input);
-        answers->refused(api, rq, &w, 400, "database is required");
+        responses->on_refused(api, rq, &w, 400, "database is required");
     } else if (points > 0 && w.is_ordered && kap_input_points(input)->n == 0) {
         kap_input_free(input); /* No task of this server reads them, so their fields were not kept. */
-        answers->refused(api, rq, &w, 503, "this server has just become a member of a cluster: try again");
+        responses->on_refused(api, rq, &w, 503, "this server has just become a member of a cluster: try again");
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
-        struct pending p = { api,    input,     rq,       w,
-                             points, bad_lines, *answers, points > 0 && (w.is_ordered || kap_input_is_ordered(input)) };
-        submit(&p);
+        struct pending_write p = { api,        input,
+                                   rq,         w,
+                                   points,     bad_lines,
+                                   *responses, points > 0 && (w.is_ordered || kap_input_is_ordered(input)) };
+        submit_write(&p);
     }
 }
 
@@ -335,7 +338,7 @@ static void refuse_as_text(const struct kap_api *api, struct kap_request *rq, co
 }
 
 /* As InfluxDB 1.8, by whose words Telegraf knows that it must not repeat the write. */
-static void answer_partly(struct kap_request *rq, void *ctx, const char *why)
+static void reply_partial_write(struct kap_request *rq, void *ctx, const char *why)
 {
     struct kap_json j;
     kap_reply_json(rq, &j);
@@ -345,7 +348,7 @@ static void answer_partly(struct kap_request *rq, void *ctx, const char *why)
     kap_reply_body(rq, 400, NULL);
 }
 
-static bool write_of(const struct kap_request *rq, struct kap_write *ret)
+static bool read_write_request(const struct kap_request *rq, struct kap_write *ret)
 {
     *ret = (struct kap_write){ .db = kap_request_query(rq, "db"),
                                .rp = kap_request_query(rq, "rp"),
@@ -357,26 +360,28 @@ static bool write_of(const struct kap_request *rq, struct kap_write *ret)
 static void serve_write(void *ctx, struct kap_request *rq)
 {
     struct kap_write w;
-    if (!write_of(rq, &w)) {
+    if (!read_write_request(rq, &w)) {
         const struct kap_str given = kap_request_query(rq, "precision");
         kap_reply_text(rq, 400, "invalid precision \"%.*s\" (use n, u, ms, s, m or h)", KAP_STR_ARG(given));
         return;
     }
-    kap_api_write(ctx, rq, &w,
-                  &(struct kap_write_responses){ .refused = refuse_as_text, .taken_partly = answer_partly });
+    kap_api_write(
+        ctx, rq, &w,
+        &(struct kap_write_responses){ .on_refused = refuse_as_text, .on_partly_accepted = reply_partial_write });
 }
 
-static void *begin_write(void *ctx, struct kap_request *rq)
+static void *begin_intake(void *ctx, struct kap_request *rq)
 {
     struct kap_write w;
-    return write_of(rq, &w) ? kap_write_intake(ctx, rq, &w) : NULL;
+    return read_write_request(rq, &w) ? kap_write_intake_begin(ctx, rq, &w) : NULL;
 }
 
-static const struct kap_intake intake_of_write = { begin_write, kap_write_intake_piece, kap_write_intake_done,
-                                                   kap_write_intake_held };
+static const struct kap_intake line_protocol_intake = { begin_intake, kap_write_intake_piece, kap_write_intake_done,
+                                                        kap_write_intake_bytes };
 
 const struct kap_route kap_routes_write[] = {
-    { "POST", "/write", serve_write, FLAGS, 0, "db rp precision consistency", NULL, &intake_of_write },
-    { "POST", "//write", serve_write, FLAGS, 0, "db rp precision consistency", NULL, &intake_of_write },
+    { "POST", "/write", serve_write, WRITE_ROUTE_FLAGS, 0, "db rp precision consistency", NULL, &line_protocol_intake },
+    { "POST", "//write", serve_write, WRITE_ROUTE_FLAGS, 0, "db rp precision consistency", NULL,
+      &line_protocol_intake },
     { 0 },
 };

@@ -45,7 +45,7 @@ enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct
         return fail_with_suggestion(&why, kap_suggest_handler_kind(spec->kind), err);
     }
     if (kap_handler_new(*t, spec, NULL, ret, &why) != KAP_OK)
-        return fail_with_suggestion(&why, kap_handler_option_meant(*t, spec->options), err);
+        return fail_with_suggestion(&why, kap_handler_suggest_option(*t, spec->options), err);
     const enum kap_status st = kap_options_check(*t, (*ret)->options, err);
     if (st != KAP_OK)
         kap_handler_unref(KAP_STEAL(*ret));
@@ -54,7 +54,7 @@ enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct
 
 /* --- services --- */
 
-static bool knows_section(const struct validation *v, const char *section)
+static bool is_section_known(const struct validation *v, const char *section)
 {
     return section && v->site->config && !validation_is_listed(v, "configures", section);
 }
@@ -64,7 +64,7 @@ bool validation_check_element(struct validation *v, const char *section, struct 
     KAP_AUTO_BUF struct kap_buf others = { 0 };
     struct kap_str other;
     size_t index;
-    if (name.n == 0 || !knows_section(v, section))
+    if (name.n == 0 || !is_section_known(v, section))
         return true;
     for (size_t i = 0; kap_config_element_name(v->site->config, section, i, &other, &index); i++) {
         if (kap_str_eq(other, name))
@@ -90,11 +90,11 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
 {
     const struct kap_str name = kap_service_get_name(type, options);
     const bool is_template = name.n && memmem(name.p, name.n, "{{", 2);
-    const bool is_known = knows_section(v, type->section) && !is_template;
+    const bool is_known = is_section_known(v, type->section) && !is_template;
     struct kap_handler_env env = kap_service_assume(type, options, v->arena);
     struct kap_error err;
     if (type->escalates)
-        validation_find_schedule(v, *(const struct kap_str *)options);
+        validation_require_schedule(v, *(const struct kap_str *)options);
     if (is_known && !validation_check_element(v, type->section, name))
         return;
     if (is_known)
@@ -112,7 +112,8 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
 static void check_options(struct validation *v, const struct kap_handler *h)
 {
     const struct kap_handler_type *type = h->type;
-    const char *why = type->gone || !type->precheck ? type->gone : type->precheck(h->options, NULL);
+    const char *why = type->discontinued_warning || !type->precheck ? type->discontinued_warning
+                                                                    : type->precheck(h->options, NULL);
     const struct kap_strings targets = kap_handler_get_targets(h);
     if (why)
         validation_warn(v, "invalid", "%s: %s", type->kind, why);
@@ -123,10 +124,10 @@ static void check_options(struct validation *v, const struct kap_handler *h)
             validation_warn(v, "invalid", "%s: %lld is in nanoseconds; write %llds for seconds", p->option, ns, ns);
     }
     for (size_t i = 0; i < targets.n; i++)
-        validation_find_handlers(v, targets.v[i]);
+        validation_require_handler(v, targets.v[i]);
 }
 
-static void check_group(struct validation *v, const struct kap_handler *h)
+static void check_texts_and_grouping(struct validation *v, const struct kap_handler *h)
 {
     struct kap_error err;
     if (kap_handler_try_texts(h, &err) != KAP_OK)
@@ -145,12 +146,12 @@ void validation_check_handler(struct validation *v, const json_t *body)
         validation_refuse(v, "invalid", err.msg);
     } else {
         check_options(v, h);
-        check_group(v, h);
+        check_texts_and_grouping(v, h);
         validation_check_service(v, h->type, h->options);
         validation_check_match(v, h, spec.match);
         if (strcmp(spec.kind, "aggregate") == 0 && kap_json_get_str(spec.options, "topic").n)
-            validation_find_handlers(v, kap_json_get_str(spec.options, "topic"));
-        if (v->site->topics && knows_section(v, h->type->section) && !is_disabled(v, spec.kind) &&
+            validation_require_handler(v, kap_json_get_str(spec.options, "topic"));
+        if (v->site->topics && is_section_known(v, h->type->section) && !is_disabled(v, spec.kind) &&
             kap_topics_check_handler(v->site->topics, &spec, false, &err) != KAP_OK)
             validation_refuse(v, "invalid", err.msg);
     }

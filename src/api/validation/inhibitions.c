@@ -16,7 +16,7 @@ void validation_check_inhibition(struct validation *v, const json_t *body)
 {
     struct kap_inhibition *in;
     struct kap_error err;
-    if (kap_inhibition_read(kap_str(v->at.id), body, &in, &err) != KAP_OK) {
+    if (kap_inhibition_read(kap_str(v->subject.id), body, &in, &err) != KAP_OK) {
         validation_refuse(v, "invalid", err.msg);
         return;
     }

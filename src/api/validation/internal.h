@@ -22,7 +22,7 @@ struct known_handler {
 struct known_alert { /* of a proposed task */
     const char *task;
     const struct kap_alert_outline *outline;
-    bool shares_ids; /* This has been reported. */
+    bool has_id_warning; /* This has been reported. */
 };
 
 struct known_topic {
@@ -35,14 +35,14 @@ struct validation {
     const struct kap_validation_site *site;
     const json_t *proposal;
     json_t *findings;
-    struct subject at;
+    struct subject subject;
     struct kap_arena *arena;
     struct kap_map *topics; /* struct known_topic, for the topics that the proposal names */
     struct kap_task_outline **outlines;
     size_t noutlines;
 };
 
-/* validation.c. Both functions add a finding about `at`, and return it borrowed. */
+/* validation.c. Both functions add a finding about `subject`, and return it borrowed. */
 json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *validation_refuse(struct validation *v, const char *check, const char *message);
@@ -50,7 +50,7 @@ bool validation_is_listed(const struct validation *v, const char *list, const ch
 /* Whether a stored definition remains as it is after the proposal. */
 bool validation_keeps_stored(const struct validation *v, const char *kinds, const char *id);
 
-/* Each of these checks the definition `at`. */
+/* Each of these checks the definition `subject`. */
 void validation_check_task(struct validation *v, const json_t *body);
 void validation_check_template(struct validation *v, const json_t *body);
 void validation_check_handler(struct validation *v, const json_t *body);
@@ -63,13 +63,13 @@ bool validation_check_element(struct validation *v, const char *section, struct 
 void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options);
 
 /* people.c */
-void validation_find_schedule(struct validation *v, struct kap_str name);
+void validation_require_schedule(struct validation *v, struct kap_str name);
 void validation_check_removals(struct validation *v);
 
 /* topics.c */
 void validation_add_handler(struct validation *v, const json_t *body);
 void validation_add_alerts(struct validation *v, const struct kap_graph *g);
-void validation_find_handlers(struct validation *v, struct kap_str topic);
+void validation_require_handler(struct validation *v, struct kap_str topic);
 void validation_compare_stored_tasks(struct validation *v);
 void validation_free_topics(struct validation *v);
 

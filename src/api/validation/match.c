@@ -148,7 +148,7 @@ static bool check_quotes(struct validation *v, const struct kap_expr *e)
 }
 
 /* People on call and incidents get their recoveries by default, and programs may not want them. */
-static bool leaves_people_without_end(const struct kap_handler *h, const struct kap_expr *e)
+static bool withholds_recoveries(const struct kap_handler *h, const struct kap_expr *e)
 {
     return h->rules.deliver == KAP_DELIVER_NEWEST && h->rules.end == KAP_END_UNSET && !h->type->escalates &&
            find_outcome(e, &(struct assumption){ KAP_LEVEL_OK }) == FALSE_ONLY;
@@ -161,7 +161,7 @@ static void check_outcomes(struct validation *v, const struct kap_handler *h, co
         validation_warn(v, "match", "match: %s", kap_match_get_type_error(h->match));
     else if (!holds_at_some_level(e, (struct assumption){ 0 }) || contradicts_whole(e, e, &tries))
         validation_warn(v, "match", "match: it is never true, so the handler is sent nothing");
-    else if (leaves_people_without_end(h, e))
+    else if (withholds_recoveries(h, e))
         validation_warn(v, "no-recovery",
                         "match: it excludes OK, so recoveries are not sent; set always-end to true, or to false if "
                         "that is intended");

@@ -14,15 +14,15 @@ static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
 
 static void refuse_removal(struct validation *v, struct kap_str person)
 {
-    const struct subject schedule = v->at;
-    v->at = (struct subject){ "person", person.p };
+    const struct subject schedule = v->subject;
+    v->subject = (struct subject){ "person", person.p };
     validation_refuse(
         v, "in-use",
         kap_arena_printf(v->arena, "%s cannot be removed while named by schedule %s", person.p, schedule.id));
-    v->at = schedule;
+    v->subject = schedule;
 }
 
-static void find_name(struct validation *v, enum kap_oncall_kind kind, struct kap_str name)
+static void check_reference(struct validation *v, enum kap_oncall_kind kind, struct kap_str name)
 {
     const char *kinds = kind == KAP_ONCALL_PERSON ? "people" : "schedules",
                *one = kind == KAP_ONCALL_PERSON ? "person" : "schedule";
@@ -39,9 +39,9 @@ static void find_name(struct validation *v, enum kap_oncall_kind kind, struct ka
     json_decref(stored);
 }
 
-void validation_find_schedule(struct validation *v, struct kap_str name)
+void validation_require_schedule(struct validation *v, struct kap_str name)
 {
-    find_name(v, KAP_ONCALL_SCHEDULE, name);
+    check_reference(v, KAP_ONCALL_SCHEDULE, name);
 }
 
 static void check_contact(void *ctx, const struct kap_handler *contact)
@@ -56,11 +56,11 @@ void validation_check_person(struct validation *v, const json_t *body)
         validation_refuse(v, "invalid", err.msg);
 }
 
-static void find_people(struct validation *v, struct kap_people people, struct kap_map *seen)
+static void check_people(struct validation *v, struct kap_people people, struct kap_map *seen)
 {
     for (size_t i = 0; i < people.n; i++)
         if (!kap_map_put(seen, people.v[i], v))
-            find_name(v, KAP_ONCALL_PERSON, people.v[i]);
+            check_reference(v, KAP_ONCALL_PERSON, people.v[i]);
 }
 
 void validation_check_schedule(struct validation *v, const json_t *body)
@@ -73,10 +73,10 @@ void validation_check_schedule(struct validation *v, const json_t *body)
     }
     struct kap_map *seen = kap_map_new();
     for (size_t i = 0; i < s->nrotations; i++)
-        find_people(v, s->rotations[i].people, seen);
+        check_people(v, s->rotations[i].people, seen);
     for (size_t i = 0; i < s->nsteps; i++) {
-        find_people(v, s->steps[i].people, seen);
-        validation_find_schedule(v, s->steps[i].schedule);
+        check_people(v, s->steps[i].people, seen);
+        validation_require_schedule(v, s->steps[i].schedule);
     }
     kap_map_free(seen);
     kap_schedule_free(s);
@@ -91,9 +91,9 @@ void validation_check_removals(struct validation *v)
     json_t *stored = kap_oncall_list_ids(v->site->oncall, KAP_ONCALL_PERSON);
     for (void *it = json_object_iter(stored); it; it = json_object_iter_next(stored, it)) {
         struct kap_error err;
-        v->at = (struct subject){ "person", json_object_iter_key(it) };
-        if (!json_object_get(json_object_get(v->proposal, "people"), v->at.id) &&
-            kap_oncall_check_removal(v->site->oncall, kap_str(v->at.id), schedules_stay, &err) != KAP_OK)
+        v->subject = (struct subject){ "person", json_object_iter_key(it) };
+        if (!json_object_get(json_object_get(v->proposal, "people"), v->subject.id) &&
+            kap_oncall_check_removal(v->site->oncall, kap_str(v->subject.id), schedules_stay, &err) != KAP_OK)
             validation_refuse(v, "in-use", err.msg);
     }
     json_decref(stored);

@@ -9,13 +9,13 @@
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
 
-static void note_warning(void *ctx, int line, int character, const char *message)
+static void on_script_warning(void *ctx, int line, int character, const char *message)
 {
     struct validation *v = ctx;
-    v->at.line = line;
-    v->at.character = character;
+    v->subject.line = line;
+    v->subject.character = character;
     validation_warn(v, "script", "%s", message);
-    v->at.line = 0;
+    v->subject.line = 0;
 }
 
 static void check_node(struct validation *v, const struct kap_graph_node *node)
@@ -30,8 +30,8 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         { &kap_node_ec2_autoscale, "cluster", "ec2" },        { &kap_node_query_prom, "cluster", "prometheus" },
     };
     bool changes_only = false;
-    v->at.line = node->line;
-    v->at.character = node->character;
+    v->subject.line = node->line;
+    v->subject.character = node->character;
     for (size_t i = 0; i < KAP_COUNT(references); i++) {
         if (node->type != references[i].type)
             continue;
@@ -44,14 +44,14 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
     for (size_t i = 0; i < node->nhandlers; i++)
         validation_check_service(v, node->handlers[i].type, node->handlers[i].options);
     if (node->type == &kap_node_alert && kap_alert_topic(node).n && node->nhandlers == 0 &&
-        !(v->site->topics && kap_topics_globals(v->site->topics, node, &changes_only)))
-        validation_find_handlers(v, kap_alert_topic(node));
+        !(v->site->topics && kap_topics_count_globals(v->site->topics, node, &changes_only)))
+        validation_require_handler(v, kap_alert_topic(node));
 }
 
 /* `rule` has the script and its type. */
-static void check_script(struct validation *v, const json_t *rule, const json_t *values, bool is_template)
+static void check_script(struct validation *v, const json_t *definition, const json_t *values, bool is_template)
 {
-    const struct kap_str type = kap_json_get_str(rule, "type");
+    const struct kap_str type = kap_json_get_str(definition, "type");
     struct kap_tick_vars vars = { 0 };
     const struct kap_tick_options opt = { .registry = v->site->registry,
                                           .type = kap_str_is(type, "batch")    ? KAP_TASK_BATCH
@@ -59,13 +59,13 @@ static void check_script(struct validation *v, const json_t *rule, const json_t 
                                                                                : KAP_TASK_INVALID,
                                           .vars = &vars,
                                           .is_template = is_template,
-                                          .warn = note_warning,
+                                          .warn = on_script_warning,
                                           .warn_ctx = v };
     struct kap_tick_script *script = NULL;
     struct kap_graph *graph = NULL;
     struct kap_error err;
     if (kap_tick_vars_from_json(values, &vars, &err) != KAP_OK ||
-        kap_tick_parse(kap_json_get_str(rule, "script"), &script, &err) != KAP_OK ||
+        kap_tick_parse(kap_json_get_str(definition, "script"), &script, &err) != KAP_OK ||
         kap_tick_eval(script, &opt, &graph, NULL, NULL, &err) != KAP_OK) {
         validation_refuse(v, "script", err.msg);
     } else if (!is_template) {
@@ -83,25 +83,26 @@ void validation_check_template(struct validation *v, const json_t *body)
     check_script(v, body, NULL, true);
 }
 
-static void check_instance(struct validation *v, const char *template_id, const json_t *vars)
+static void check_templated_task(struct validation *v, const char *template_id, const json_t *vars)
 {
-    json_t *rule = json_incref(json_object_get(json_object_get(v->proposal, "templates"), template_id));
-    if (!rule && v->site->tasks)
-        rule = kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TEMPLATE, kap_str(template_id));
-    if (rule)
-        check_script(v, rule, vars, false);
+    json_t *definition = json_incref(json_object_get(json_object_get(v->proposal, "templates"), template_id));
+    if (!definition && v->site->tasks)
+        definition = kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TEMPLATE, kap_str(template_id));
+    if (definition)
+        check_script(v, definition, vars, false);
     else if (v->site->tasks || validation_is_listed(v, "complete", "templates"))
         validation_refuse(v, "unknown-name", kap_arena_printf(v->arena, "there is no template \"%s\"", template_id));
-    json_decref(rule);
+    json_decref(definition);
 }
 
 /* A change without vars keeps the stored ones. */
 void validation_check_task(struct validation *v, const json_t *body)
 {
-    json_t *stored = v->site->tasks ? kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->at.id)) : NULL;
+    json_t *stored = v->site->tasks ? kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->subject.id))
+                                    : NULL;
     const json_t *vars = json_object_get(json_object_size(json_object_get(body, "vars")) ? body : stored, "vars");
     if (kap_json_get_str(body, "template-id").n)
-        check_instance(v, kap_json_get_cstr(body, "template-id"), vars);
+        check_templated_task(v, kap_json_get_cstr(body, "template-id"), vars);
     else if (stored || !json_is_null(body))
         check_script(v, json_is_null(body) ? stored : body, vars, false);
     else

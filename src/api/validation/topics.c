@@ -8,11 +8,11 @@
 
 enum { DROPPING_TASKS_MAX = 5 }; /* that are named for one handler */
 
-static void add_known(struct validation *v, struct known_topic *t, struct known_handler h, struct kap_str match)
+static void add_topic_handler(struct validation *v, struct known_topic *t, struct known_handler h, struct kap_str match)
 {
     if (match.n && kap_tick_lambda_parse(match, &h.match, NULL) != KAP_OK)
         h.match = NULL;
-    t->handlers = KAP_ARENA_ROOM(v->arena, t->handlers, t->nhandlers);
+    t->handlers = KAP_ARENA_GROW(v->arena, t->handlers, t->nhandlers);
     t->handlers[t->nhandlers++] = h;
 }
 
@@ -36,7 +36,7 @@ static struct known_topic *get_topic(struct validation *v, struct kap_str name)
     {
         const char *key = kap_arena_printf(v->arena, "%.*s/%s", KAP_STR_ARG(name), id);
         if (validation_keeps_stored(v, "handlers", key))
-            add_known(v, t, (struct known_handler){ key }, kap_json_text(match));
+            add_topic_handler(v, t, (struct known_handler){ key }, kap_json_text(match));
     }
     json_decref(stored);
     return t;
@@ -44,11 +44,11 @@ static struct known_topic *get_topic(struct validation *v, struct kap_str name)
 
 void validation_add_handler(struct validation *v, const json_t *body)
 {
-    add_known(v, get_topic(v, kap_json_get_str(body, "topic")), (struct known_handler){ v->at.id, .is_proposed = true },
-              kap_json_get_str(body, "match"));
+    add_topic_handler(v, get_topic(v, kap_json_get_str(body, "topic")),
+                      (struct known_handler){ v->subject.id, .is_proposed = true }, kap_json_get_str(body, "match"));
 }
 
-void validation_find_handlers(struct validation *v, struct kap_str topic)
+void validation_require_handler(struct validation *v, struct kap_str topic)
 {
     if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) && get_topic(v, topic)->nhandlers == 0)
         validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
@@ -58,7 +58,7 @@ void validation_find_handlers(struct validation *v, struct kap_str topic)
 static void check_tags(struct validation *v, const struct known_handler *h, const char *task,
                        const struct kap_alert_outline *a, json_t *reported)
 {
-    if (!h->match || (!a->keeps_only && a->deleted.n == 0))
+    if (!h->match || (!a->has_only_kept && a->deleted.n == 0))
         return;
     json_t *tags = json_object(), *value;
     const char *tag;
@@ -81,13 +81,13 @@ static void check_tags(struct validation *v, const struct known_handler *h, cons
 static void check_ids(struct validation *v, struct known_alert *own, const char *task,
                       const struct kap_alert_outline *other)
 {
-    if (own->shares_ids || !kap_alerts_share_ids(own->outline, other))
+    if (own->has_id_warning || !kap_alerts_share_ids(own->outline, other))
         return;
     const bool is_same_task = strcmp(own->task, task) == 0;
-    if (is_same_task && own->outline->source == other->source)
+    if (is_same_task && own->outline->source_hash == other->source_hash)
         return;
-    own->shares_ids = true;
-    v->at = (struct subject){ "task", own->task, own->outline->line, own->outline->character };
+    own->has_id_warning = true;
+    v->subject = (struct subject){ "task", own->task, own->outline->line, own->outline->character };
     validation_warn(v, "shared-id",
                     "%s %s has the same event IDs in the topic %s, so acknowledging one alert hides the other; %s",
                     is_same_task ? "another node of" : "the task", task, other->topic.p,
@@ -96,26 +96,26 @@ static void check_ids(struct validation *v, struct known_alert *own, const char 
 
 void validation_add_alerts(struct validation *v, const struct kap_graph *g)
 {
-    struct kap_task_outline *outline = kap_task_outline_new(g, kap_str(v->at.id));
-    v->outlines = KAP_ARENA_ROOM(v->arena, v->outlines, v->noutlines);
+    struct kap_task_outline *outline = kap_task_outline_new(g, kap_str(v->subject.id));
+    v->outlines = KAP_ARENA_GROW(v->arena, v->outlines, v->noutlines);
     v->outlines[v->noutlines++] = outline;
     for (size_t i = 0; outline && i < outline->n; i++) {
-        struct known_alert own = { v->at.id, &outline->v[i] };
+        struct known_alert own = { v->subject.id, &outline->v[i] };
         struct known_topic *t = get_topic(v, own.outline->topic);
         json_t *reported = json_object();
-        v->at.line = own.outline->line;
-        v->at.character = own.outline->character;
+        v->subject.line = own.outline->line;
+        v->subject.character = own.outline->character;
         for (size_t k = 0; k < t->nhandlers; k++)
             check_tags(v, &t->handlers[k], own.task, own.outline, reported);
         json_decref(reported);
         for (size_t k = 0; k < t->nalerts; k++)
             check_ids(v, &own, t->alerts[k].task, t->alerts[k].outline);
-        t->alerts = KAP_ARENA_ROOM(v->arena, t->alerts, t->nalerts);
+        t->alerts = KAP_ARENA_GROW(v->arena, t->alerts, t->nalerts);
         t->alerts[t->nalerts++] = own;
     }
 }
 
-static void compare_stored(void *ctx, struct kap_str task, const struct kap_alert_outline *a)
+static void check_stored_alert(void *ctx, struct kap_str task, const struct kap_alert_outline *a)
 {
     struct validation *v = ctx;
     struct known_topic *t = kap_map_get(v->topics, a->topic);
@@ -128,7 +128,7 @@ static void compare_stored(void *ctx, struct kap_str task, const struct kap_aler
         if (!h->is_proposed || h->ndropping == DROPPING_TASKS_MAX)
             continue;
         json_t *reported = json_object();
-        v->at = (struct subject){ "handler", h->id };
+        v->subject = (struct subject){ "handler", h->id };
         check_tags(v, h, task.p, a, reported);
         h->ndropping += json_object_size(reported) > 0;
         json_decref(reported);
@@ -138,7 +138,7 @@ static void compare_stored(void *ctx, struct kap_str task, const struct kap_aler
 void validation_compare_stored_tasks(struct validation *v)
 {
     if (v->site->tasks && kap_map_len(v->topics))
-        kap_tasks_each_outline(v->site->tasks, compare_stored, v);
+        kap_tasks_each_outline(v->site->tasks, check_stored_alert, v);
 }
 
 void validation_free_topics(struct validation *v)

@@ -9,12 +9,12 @@
 
 static json_t *add_finding(struct validation *v, const char *severity, const char *check, const char *message)
 {
-    json_t *finding = json_pack("{s:s, s:o, s:s, s:s, s:o}", "kind", v->at.kind, "id",
-                                kap_json_tree_str(kap_str(v->at.id)), "severity", severity, "check", check, "message",
-                                kap_json_tree_str(kap_str(message)));
-    if (v->at.line) {
-        json_object_set_new(finding, "line", json_integer(v->at.line));
-        json_object_set_new(finding, "character", json_integer(v->at.character));
+    json_t *finding = json_pack("{s:s, s:o, s:s, s:s, s:o}", "kind", v->subject.kind, "id",
+                                kap_json_tree_str(kap_str(v->subject.id)), "severity", severity, "check", check,
+                                "message", kap_json_tree_str(kap_str(message)));
+    if (v->subject.line) {
+        json_object_set_new(finding, "line", json_integer(v->subject.line));
+        json_object_set_new(finding, "character", json_integer(v->subject.character));
     }
     json_array_append_new(v->findings, finding);
     return finding;
@@ -70,7 +70,7 @@ json_t *kap_validate_proposal(const struct kap_validation_site *site, const json
         const char *id;
         json_object_foreach(all, id, body)
         {
-            v.at = (struct subject){ passes[i].kind, id };
+            v.subject = (struct subject){ passes[i].kind, id };
             passes[i].run(&v, body);
         }
     }

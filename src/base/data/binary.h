@@ -66,7 +66,7 @@ static inline char *kap_put_str(char *to, struct kap_str s)
 }
 
 /* Upper bound of the encoded size. */
-static inline size_t kap_value_room(const struct kap_value *v)
+static inline size_t kap_value_max_bytes(const struct kap_value *v)
 {
     return 1 + KAP_U64_BYTES + (v->type == KAP_STRING ? v->s.n : 0);
 }

@@ -27,14 +27,14 @@ void kap_block_free(struct kap_block *b)
 void kap_block_add(struct kap_block *b, int64_t time_ns, const struct kap_tags *tags, const struct kap_field *fields,
                    size_t nfields)
 {
-    struct kap_field *own = KAP_ARENA_ARRAY(b->arena, struct kap_field, nfields);
+    struct kap_field *copies = KAP_ARENA_ARRAY(b->arena, struct kap_field, nfields);
     uint32_t n = 0;
     for (size_t i = 0; i < nfields; i++) {
         if (fields[i].v.type == KAP_MISSING)
             continue;
-        own[n] = fields[i];
-        if (own[n].v.type == KAP_STRING)
-            own[n].v.s = kap_arena_str(b->arena, own[n].v.s);
+        copies[n] = fields[i];
+        if (copies[n].v.type == KAP_STRING)
+            copies[n].v.s = kap_arena_str(b->arena, copies[n].v.s);
         n++;
     }
     KAP_GROW(b->points, b->cap, b->n + 1);
@@ -44,5 +44,5 @@ void kap_block_add(struct kap_block *b, int64_t time_ns, const struct kap_tags *
                                             .name = b->name,
                                             .tags = kap_tags_ref(tags ? tags : b->tags),
                                             .nfields = n,
-                                            .fields = own };
+                                            .fields = copies };
 }

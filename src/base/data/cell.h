@@ -20,8 +20,8 @@ static inline void kap_cell_get(enum kap_type type, union kap_cell c, struct kap
 /* The value of the k-th field of a parsed point. */
 static inline union kap_cell kap_line_cell(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
 {
-    if (!p->shape->whole)
-        return b->cells[p->first + k];
+    if (!p->shape->has_values)
+        return b->cells[p->first_cell + k];
     const struct kap_value *v = &p->shape->fields[k].v;
     if (v->type == KAP_STRING)
         return (union kap_cell){ .s = &v->s };

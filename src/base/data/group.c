@@ -17,9 +17,9 @@ struct dims {
 
 struct kap_groups {
     struct kap_table groups, dims;
-    uint32_t limit;   /* indices handed out so far */
-    uint32_t *unused; /* indices given back, the last one is taken first */
-    uint32_t nunused, cap_unused;
+    uint32_t limit;         /* indices handed out so far */
+    uint32_t *free_indices; /* indices given back, the last one is taken first */
+    uint32_t nfree, cap_free;
 };
 
 struct kap_groups *kap_groups_new(void)
@@ -38,16 +38,16 @@ static void free_group(struct kap_group *g)
 
 void kap_groups_free(struct kap_groups *gs)
 {
-    void *thing;
+    void *item;
     if (!gs)
         return;
-    for (size_t i = 0; (thing = kap_table_next(&gs->groups, &i));)
-        free_group(thing);
-    for (size_t i = 0; (thing = kap_table_next(&gs->dims, &i));)
-        kap_free(thing);
+    for (size_t i = 0; (item = kap_table_next(&gs->groups, &i));)
+        free_group(item);
+    for (size_t i = 0; (item = kap_table_next(&gs->dims, &i));)
+        kap_free(item);
     kap_table_done(&gs->groups);
     kap_table_done(&gs->dims);
-    kap_free(gs->unused);
+    kap_free(gs->free_indices);
     kap_free(gs);
 }
 
@@ -71,34 +71,34 @@ static const struct dims *intern_dims(struct kap_groups *gs, const struct kap_di
     return d;
 }
 
-static struct kap_str value_of(const struct kap_tags *tags, const struct kap_sym *key)
+static struct kap_str get_tag_value(const struct kap_tags *tags, const struct kap_sym *key)
 {
     const struct kap_str *v = kap_tags_get(tags, key);
     return v ? *v : kap_strn("", 0);
 }
 
-static uint64_t group_hash(const struct dims *d, const struct kap_tags *tags)
+static uint64_t hash_group(const struct dims *d, const struct kap_tags *tags)
 {
     uint64_t h = d->hash;
     for (uint32_t i = 0; i < d->d.n; i++) {
-        h ^= kap_str_hash(value_of(tags, d->d.names[i]));
+        h ^= kap_str_hash(get_tag_value(tags, d->d.names[i]));
         h *= UINT64_C(0x9e3779b97f4a7c15);
         h ^= h >> 29;
     }
     return h;
 }
 
-static bool is_group(const struct kap_group *g, const struct dims *d, const struct kap_tags *tags)
+static bool matches_group(const struct kap_group *g, const struct dims *d, const struct kap_tags *tags)
 {
     if (g->dims != &d->d)
         return false;
     for (uint32_t i = 0; i < d->d.n; i++)
-        if (!kap_str_eq(value_of(g->tags, d->d.names[i]), value_of(tags, d->d.names[i])))
+        if (!kap_str_eq(get_tag_value(g->tags, d->d.names[i]), get_tag_value(tags, d->d.names[i])))
             return false;
     return true;
 }
 
-static void group_id(struct kap_buf *b, const struct kap_dims *d, const struct kap_tags *tags)
+static void write_group_id(struct kap_buf *b, const struct kap_dims *d, const struct kap_tags *tags)
 {
     if (d->by_name) {
         kap_buf_add(b, kap_sym_str(d->name));
@@ -112,24 +112,25 @@ static void group_id(struct kap_buf *b, const struct kap_dims *d, const struct k
             kap_buf_addc(b, ',');
         kap_buf_add(b, kap_sym_str(d->names[i]));
         kap_buf_addc(b, '=');
-        kap_buf_add(b, value_of(tags, d->names[i]));
+        kap_buf_add(b, get_tag_value(tags, d->names[i]));
     }
 }
 
 /* The values of the dimensions as parts of the id, which stands at `text`. */
-static void find_values(const struct kap_dims *d, const struct kap_tags *tags, const char *text, struct kap_tag *v)
+static void make_tags_from_id(const struct kap_dims *d, const struct kap_tags *tags, const char *text,
+                              struct kap_tag *v)
 {
     if (d->by_name)
         text += d->name->n + 1;
     for (uint32_t i = 0; i < d->n; i++) {
         text += (i > 0) + d->names[i]->n + 1;
-        v[i] = (struct kap_tag){ d->names[i], kap_strn(text, value_of(tags, d->names[i]).n) };
+        v[i] = (struct kap_tag){ d->names[i], kap_strn(text, get_tag_value(tags, d->names[i]).n) };
         text += v[i].val.n;
     }
 }
 
 /* The point's own tags are those of the group when they are the dimensions. */
-static bool fits(const struct kap_dims *d, const struct kap_tags *tags)
+static bool are_tags_the_dims(const struct kap_dims *d, const struct kap_tags *tags)
 {
     if (d->n != tags->n)
         return false;
@@ -142,20 +143,21 @@ static bool fits(const struct kap_dims *d, const struct kap_tags *tags)
 static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
-    group_id(&id, d, tags);
-    const bool own = d->n > 0 && !fits(d, tags);
-    const size_t before = own ? kap_tags_room(d->n) : 0;
-    char *piece = kap_small_alloc(before + KAP_MAX(offsetof(struct kap_group, id) + id.n, sizeof(struct kap_group)));
-    struct kap_group *g = (struct kap_group *)(void *)(piece + before);
+    write_group_id(&id, d, tags);
+    const bool has_own_tags = d->n > 0 && !are_tags_the_dims(d, tags);
+    const size_t tags_bytes = has_own_tags ? kap_tags_base_bytes(d->n) : 0;
+    char *memory = kap_small_alloc(tags_bytes +
+                                   KAP_MAX(offsetof(struct kap_group, id) + id.n, sizeof(struct kap_group)));
+    struct kap_group *g = (struct kap_group *)(void *)(memory + tags_bytes);
     *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n };
     if (id.n)
         memcpy(g->id, id.p, id.n);
-    if (own) {
+    if (has_own_tags) {
         struct kap_tag few[16];
         struct kap_tag *v = d->n <= KAP_COUNT(few) ? few : KAP_ARRAY(struct kap_tag, d->n);
-        find_values(d, tags, g->id, v);
-        kap_tags_place(piece, v, d->n);
-        g->tags = (const struct kap_tags *)(const void *)piece;
+        make_tags_from_id(d, tags, g->id, v);
+        kap_tags_init_in_place(memory, v, d->n);
+        g->tags = (const struct kap_tags *)(const void *)memory;
         if (v != few)
             kap_free(v);
     } else {
@@ -164,24 +166,24 @@ static struct kap_group *new_group(const struct kap_dims *d, const struct kap_ta
     return g;
 }
 
-static uint32_t take_index(struct kap_groups *gs)
+static uint32_t allocate_index(struct kap_groups *gs)
 {
-    if (gs->nunused == 0)
+    if (gs->nfree == 0)
         return gs->limit++;
-    return gs->unused[--gs->nunused];
+    return gs->free_indices[--gs->nfree];
 }
 
 struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
                                  const struct kap_tags *tags)
 {
     const struct dims *d = intern_dims(gs, dims, name);
-    const uint64_t hash = group_hash(d, tags);
+    const uint64_t hash = hash_group(d, tags);
     struct kap_group *g;
     for (size_t at = 0; (g = kap_table_match(&gs->groups, hash, &at));)
-        if (is_group(g, d, tags))
+        if (matches_group(g, d, tags))
             return kap_group_ref(g);
     g = new_group(&d->d, tags);
-    g->index = take_index(gs);
+    g->index = allocate_index(gs);
     kap_table_add(&gs->groups, hash, g);
     return g;
 }
@@ -197,9 +199,9 @@ void kap_group_unref(struct kap_groups *gs, struct kap_group *g)
     if (!g || --g->refs > 0)
         return;
     const struct dims *d = (const struct dims *)(const void *)((const char *)g->dims - offsetof(struct dims, d));
-    kap_table_remove(&gs->groups, group_hash(d, g->tags), g);
-    KAP_GROW(gs->unused, gs->cap_unused, gs->nunused + 1);
-    gs->unused[gs->nunused++] = g->index;
+    kap_table_remove(&gs->groups, hash_group(d, g->tags), g);
+    KAP_GROW(gs->free_indices, gs->cap_free, gs->nfree + 1);
+    gs->free_indices[gs->nfree++] = g->index;
     free_group(g);
 }
 
@@ -215,7 +217,7 @@ size_t kap_groups_count(const struct kap_groups *gs)
 
 static bool differs_in_tag(const struct kap_group *g, const struct kap_tag *tag)
 {
-    return !kap_str_eq(value_of(g->tags, tag->key), tag->val);
+    return !kap_str_eq(get_tag_value(g->tags, tag->key), tag->val);
 }
 
 const struct kap_sym *kap_groups_find_varying_tag(const struct kap_groups *gs, const struct kap_group *g)

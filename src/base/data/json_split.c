@@ -24,7 +24,7 @@ static size_t find_end(struct kap_json_split *s, const char *p, size_t n)
     return 0;
 }
 
-static enum kap_status hand_over(struct kap_json_split *s, kap_json_split_fn fn, void *ctx, struct kap_error *err)
+static enum kap_status emit_document(struct kap_json_split *s, kap_json_split_fn fn, void *ctx, struct kap_error *err)
 {
     const struct kap_str text = kap_str_trim(kap_buf_str(&s->text));
     const enum kap_status st = text.n ? fn(ctx, text, err) : KAP_OK;
@@ -45,7 +45,7 @@ enum kap_status kap_json_split_feed(struct kap_json_split *s, struct kap_str pie
             return kap_fail(err, KAP_EINVAL, "invalid character '%c' looking for beginning of value", piece.p[end - 1]);
         kap_buf_addn(&s->text, piece.p, take);
         if (end)
-            KAP_TRY(hand_over(s, fn, ctx, err));
+            KAP_TRY(emit_document(s, fn, ctx, err));
         piece = kap_strn(piece.p + take, piece.n - take);
     }
     return KAP_OK;
@@ -55,7 +55,7 @@ enum kap_status kap_json_split_end(struct kap_json_split *s, kap_json_split_fn f
 {
     if (s->depth > 0 || s->in_string)
         return kap_fail(err, KAP_EINVAL, "unexpected end of JSON input");
-    return hand_over(s, fn, ctx, err);
+    return emit_document(s, fn, ctx, err);
 }
 
 void kap_json_split_done(struct kap_json_split *s)

@@ -9,9 +9,9 @@
 
 enum {
     SHOWN_LINE_MAX = 1700,
-    MORE_BYTES = 32, /* "and N more" */
+    SUFFIX_BYTES = 32, /* "and N more" */
     SHORT_LINE_BYTES = 48,
-    EXPECTED_MOST = 1 << 20, /* of what is announced may come less */
+    EXPECTED_BYTES_MAX = 1 << 20, /* of what is announced may come less */
 };
 
 /* ---- batches ---- */
@@ -22,7 +22,7 @@ void kap_line_batch_clear(struct kap_line_batch *b)
         kap_series_unpin(b->cache, b->pin);
     b->pin = NULL;
     b->n = b->ncells = 0;
-    b->capped = NULL;
+    b->clamped_field = NULL;
     b->assigned_ns = 0;
     if (b->arena)
         kap_arena_reset(b->arena);
@@ -47,7 +47,8 @@ size_t kap_line_batch_used(const struct kap_line_batch *b)
     return b->n * sizeof *b->points + b->ncells * sizeof *b->cells + (b->arena ? kap_arena_bytes(b->arena) : 0);
 }
 
-void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_line_room *room, struct kap_point *ret)
+void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_line_field_buf *field_buf,
+                          struct kap_point *ret)
 {
     const struct kap_line_point *p = &b->points[i];
     const struct kap_series *s = p->series;
@@ -59,53 +60,53 @@ void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_l
         .name = s->family->name,
         .tags = kap_series_tags(s),
         .nfields = shape->n,
-        .fields = shape->whole ? shape->fields : room->fields,
+        .fields = shape->has_values ? shape->fields : field_buf->fields,
     };
-    if (shape->whole)
+    if (shape->has_values)
         return;
-    const union kap_cell *cells = b->cells + p->first;
+    const union kap_cell *cells = b->cells + p->first_cell;
     for (uint32_t k = 0; k < shape->n; k++) {
-        room->fields[k].key = shape->fields[k].key;
-        kap_cell_get(shape->fields[k].v.type, cells[k], &room->fields[k].v);
+        field_buf->fields[k].key = shape->fields[k].key;
+        kap_cell_get(shape->fields[k].v.type, cells[k], &field_buf->fields[k].v);
     }
 }
 
-static struct kap_arena *arena_of(struct kap_line_batch *b)
+static struct kap_arena *get_arena(struct kap_line_batch *b)
 {
     if (!b->arena)
         b->arena = kap_arena_new();
     return b->arena;
 }
 
-struct kap_str kap_line_text(struct kap_line_batch *b, struct kap_str s)
+struct kap_str kap_line_copy_text(struct kap_line_batch *b, struct kap_str s)
 {
-    return kap_arena_str(arena_of(b), s);
+    return kap_arena_str(get_arena(b), s);
 }
 
-const struct kap_str *kap_line_string(struct kap_line_batch *b, struct kap_str s)
+const struct kap_str *kap_line_box_string(struct kap_line_batch *b, struct kap_str s)
 {
-    struct kap_str *own = KAP_ARENA_NEW(arena_of(b), struct kap_str);
+    struct kap_str *own = KAP_ARENA_NEW(get_arena(b), struct kap_str);
     *own = s;
     return own;
 }
 
-const struct kap_line_shape kap_line_no_fields = { .whole = true };
+const struct kap_line_shape kap_line_no_fields = { .has_values = true };
 
 struct kap_line_shape *kap_line_shape_new(struct kap_line_batch *b, size_t n)
 {
-    struct kap_line_shape *shape = kap_arena_alloc(arena_of(b), sizeof *shape + n * sizeof *shape->fields);
+    struct kap_line_shape *shape = kap_arena_alloc(get_arena(b), sizeof *shape + n * sizeof *shape->fields);
     shape->n = (uint32_t)n;
     return shape;
 }
 
-void kap_line_push_whole(struct kap_line_parser *lp, struct kap_series *s, int64_t time_ns,
-                         const struct kap_field *fields, size_t n)
+void kap_line_push_own_shape(struct kap_line_parser *lp, struct kap_series *s, int64_t time_ns,
+                             const struct kap_field *fields, size_t n)
 {
     struct kap_line_batch *b = lp->out;
     const struct kap_line_shape *shape = &kap_line_no_fields;
     if (n && !lp->opts->discard) {
         struct kap_line_shape *own = kap_line_shape_new(b, n);
-        own->whole = true;
+        own->has_values = true;
         memcpy(own->fields, fields, n * sizeof *fields);
         shape = own;
     }
@@ -115,14 +116,14 @@ void kap_line_push_whole(struct kap_line_parser *lp, struct kap_series *s, int64
 
 /* ---- series ---- */
 
-enum kap_status kap_line_series(struct kap_line_parser *lp, struct kap_str key, struct kap_series **ret,
-                                struct kap_error *err)
+enum kap_status kap_line_get_series(struct kap_line_parser *lp, struct kap_str key, struct kap_series **ret,
+                                    struct kap_error *err)
 {
     const uint64_t hash = kap_series_hash(lp->source, key);
     struct kap_series *s = kap_series_find(lp->cache, lp->source, key, hash);
     if (!s)
         KAP_TRY(kap_series_add(lp->cache, lp->source, key, hash, &s, err));
-    kap_line_remember(lp, s);
+    kap_line_learn_series(lp, s);
     *ret = s;
     return KAP_OK;
 }
@@ -140,10 +141,10 @@ void kap_line_parser_free(struct kap_line_parser *lp)
         return;
     kap_buf_done(&lp->scratch);
     kap_free(lp->fields.v);
-    kap_free(lp->places);
-    kap_line_pieces_free(lp->pieces);
-    for (size_t i = 0; i < KAP_COUNT(lp->forms); i++)
-        kap_free(lp->forms[i]);
+    kap_free(lp->field_slots);
+    kap_line_chunks_free(lp->chunks);
+    for (size_t i = 0; i < KAP_COUNT(lp->layouts); i++)
+        kap_free(lp->layouts[i]);
     kap_free(lp);
 }
 
@@ -197,13 +198,13 @@ const char *kap_line_precision_name(int64_t unit_ns)
     return units[i].name;
 }
 
-static int64_t cut_to_unit(int64_t t_ns, int64_t unit_ns)
+static int64_t round_down_to_unit(int64_t t_ns, int64_t unit_ns)
 {
     const int64_t rest = t_ns % unit_ns;
     return t_ns - (rest < 0 ? rest + unit_ns : rest);
 }
 
-static enum kap_status name_line(struct kap_str line, const struct kap_error *why, struct kap_error *err)
+static enum kap_status format_line_error(struct kap_str line, const struct kap_error *why, struct kap_error *err)
 {
     const struct kap_str shown = kap_strn(line.p, KAP_MIN(line.n, (size_t)SHOWN_LINE_MAX));
     return kap_fail(err, why->status, "unable to parse '%.*s%s': %.*s", KAP_STR_ARG(shown),
@@ -211,55 +212,55 @@ static enum kap_status name_line(struct kap_str line, const struct kap_error *wh
 }
 
 /* Each bad line has one of the message, until there is no room for all of the next. */
-static void name_failure(struct kap_line_failures *f, struct kap_str line, const struct kap_error *why)
+static void append_line_error(struct kap_line_failures *f, struct kap_str line, const struct kap_error *why)
 {
-    struct kap_error named;
-    f->st = name_line(line, why, &named);
-    if (!f->err || f->named + 1 < f->n)
+    struct kap_error line_err;
+    f->st = format_line_error(line, why, &line_err);
+    if (!f->err || f->nquoted + 1 < f->n)
         return;
-    const size_t used = f->named ? strlen(f->err->msg) : 0, n = strlen(named.msg);
-    if (f->named && used + 1 + n + MORE_BYTES > sizeof f->err->msg)
+    const size_t used = f->nquoted ? strlen(f->err->msg) : 0, n = strlen(line_err.msg);
+    if (f->nquoted && used + 1 + n + SUFFIX_BYTES > sizeof f->err->msg)
         return;
-    snprintf(f->err->msg + used, sizeof f->err->msg - used, "%s%s", f->named ? "\n" : "", named.msg);
+    snprintf(f->err->msg + used, sizeof f->err->msg - used, "%s%s", f->nquoted ? "\n" : "", line_err.msg);
     f->err->status = f->st;
-    f->named++;
+    f->nquoted++;
 }
 
-void kap_line_failed(struct kap_line_parser *lp, struct kap_str text, const struct kap_error *why)
+void kap_line_reject(struct kap_line_parser *lp, struct kap_str text, const struct kap_error *why)
 {
     const struct kap_line_options *o = lp->opts;
     struct kap_line_failures *f = &lp->failures;
     f->n++;
-    name_failure(f, text, why);
+    append_line_error(f, text, why);
     if (o->bad_line)
         o->bad_line(o->bad_line_ctx, lp->out->n + f->n, text, why->msg);
 }
 
 /* Any line. */
-static void careful_line(struct kap_line_parser *lp, struct kap_str line)
+static void parse_line_slowly(struct kap_line_parser *lp, struct kap_str line)
 {
     struct kap_error why;
     line.n -= line.n > 0 && line.p[line.n - 1] == '\r'; /* half of a line end of Windows */
-    if (line.n && line.p[0] != '#' && kap_line_careful(lp, line, &why) != KAP_OK)
-        kap_line_failed(lp, line, &why);
+    if (line.n && line.p[0] != '#' && kap_line_parse_slow(lp, line, &why) != KAP_OK)
+        kap_line_reject(lp, line, &why);
 }
 
 const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool more)
 {
     const char *p = text.p, *end = text.p + text.n;
-    kap_line_usual_begin(lp, text);
+    kap_line_begin_fast_path(lp, text);
     for (; p < end; p++) {
-        if (!lp->opts->careful && (p = kap_line_usual(lp, p)) >= end)
+        if (!lp->opts->slow_path_only && (p = kap_line_parse_fast(lp, p)) >= end)
             break;
         const char *start = p;
         while (p < end && (*p == ' ' || *p == '\t' || *p == '\0'))
             p++;
         if (p == end || *p == '\n')
             continue;
-        const char *next = kap_line_end(start, end);
+        const char *next = kap_line_find_end(start, end);
         if (more && next == end)
             return start;
-        careful_line(lp, kap_strn(p, (size_t)(KAP_MAX(next, p) - p)));
+        parse_line_slowly(lp, kap_strn(p, (size_t)(KAP_MAX(next, p) - p)));
         p = next;
     }
     return end;
@@ -267,9 +268,9 @@ const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool 
 
 /* Arrays that grow with the points are copied, and what they leave behind was touched in vain. Of what is not used nothing is touched:
  * the system gives memory by the page. */
-static void make_room(struct kap_line_batch *b, size_t body_bytes)
+static void preallocate_batch(struct kap_line_batch *b, size_t body_bytes)
 {
-    const size_t lines = KAP_MIN(body_bytes, (size_t)EXPECTED_MOST) / SHORT_LINE_BYTES;
+    const size_t lines = KAP_MIN(body_bytes, (size_t)EXPECTED_BYTES_MAX) / SHORT_LINE_BYTES;
     if (b->cap || lines < 64)
         return;
     KAP_GROW(b->points, b->cap, lines);
@@ -290,20 +291,20 @@ void kap_line_begin(struct kap_line_parser *lp, struct kap_series_cache *cache, 
     lp->last = lp->next = NULL;
     lp->family = NULL;
     lp->nbatches++;
-    lp->most_units = KAP_LINE_TIME_MAX / KAP_MAX(opts->unit_ns, 1);
-    lp->default_ns = cut_to_unit(opts->now_ns, KAP_MAX(opts->unit_ns, 1));
+    lp->max_timestamp = KAP_LINE_TIME_MAX / KAP_MAX(opts->unit_ns, 1);
+    lp->default_ns = round_down_to_unit(opts->now_ns, KAP_MAX(opts->unit_ns, 1));
     lp->failures = (struct kap_line_failures){ 0 };
-    make_room(out, opts->expected);
+    preallocate_batch(out, opts->expected_bytes);
     kap_series_lock(cache);
 }
 
-enum kap_status kap_line_done(struct kap_line_parser *lp)
+enum kap_status kap_line_finish(struct kap_line_parser *lp)
 {
     const struct kap_line_failures *f = &lp->failures;
     kap_series_unlock(lp->cache);
-    if (f->err && f->named < f->n) {
+    if (f->err && f->nquoted < f->n) {
         const size_t used = strlen(f->err->msg);
-        snprintf(f->err->msg + used, sizeof f->err->msg - used, "\nand %zu more", f->n - f->named);
+        snprintf(f->err->msg + used, sizeof f->err->msg - used, "\nand %zu more", f->n - f->nquoted);
     }
     return f->st;
 }
@@ -315,5 +316,5 @@ enum kap_status kap_line_parse(struct kap_line_parser *lp, struct kap_series_cac
     kap_line_begin(lp, cache, source, opts, out);
     lp->failures.err = err;
     (void)kap_line_read(lp, body, false);
-    return kap_line_done(lp);
+    return kap_line_finish(lp);
 }

@@ -23,7 +23,7 @@ enum { KAP_LINE_FIELDS = 64 }; /* points with more are kept whole */
 struct kap_line_shape {
     const struct kap_family *family; /* of all these points; NULL: they have several */
     uint32_t n;
-    bool whole; /* of one point alone, whose values are there too */
+    bool has_values; /* of one point alone, whose values are there too */
     struct kap_field fields[];
 };
 
@@ -31,13 +31,14 @@ struct kap_line_point {
     struct kap_series *series;
     int64_t time_ns;
     const struct kap_line_shape *shape; /* neighbours with the same fields share one */
-    uint32_t first;                     /* its values are in kap_line_batch.cells from there on */
+    uint32_t first_cell;                /* its values are in kap_line_batch.cells from there on */
     uint32_t series_id;
 };
 
 /* A worker reads on one processor what was parsed on another, so points take little room. */
 struct kap_line_batch {
-    const struct kap_sym *capped; /* a field whose unsigned value was above the range of integers; NULL: none was */
+    const struct kap_sym
+        *clamped_field; /* a field whose unsigned value was above the range of integers; NULL: none was */
     struct kap_line_point *points;
     size_t n, cap;
     union kap_cell *cells;
@@ -53,20 +54,21 @@ void kap_line_batch_done(struct kap_line_batch *b);
 size_t kap_line_batch_bytes(const struct kap_line_batch *b); /* held */
 size_t kap_line_batch_used(const struct kap_line_batch *b);
 /* The i-th point, for as long as `room` and the batch are there; group NULL. */
-struct kap_line_room {
+struct kap_line_field_buf {
     struct kap_field fields[KAP_LINE_FIELDS];
 };
-void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_line_room *room, struct kap_point *ret);
+void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_line_field_buf *field_buf,
+                          struct kap_point *ret);
 
 struct kap_line_options {
     int64_t unit_ns; /* of timestamps; 0: that in which each of them is of our days */
     int64_t now_ns;  /* for lines without one; cut to whole units */
     /* bytes of the whole body, if it arrives in pieces and this is known: memory for its points is allocated at
      * once */
-    size_t expected;
-    bool discard;  /* check and count only: points come without fields */
-    bool careful;  /* the second parser only; for tests */
-    bool portable; /* no instructions that only some processors have; for tests */
+    size_t expected_bytes;
+    bool discard;        /* check and count only: points come without fields */
+    bool slow_path_only; /* the second parser only; for tests */
+    bool portable;       /* no instructions that only some processors have; for tests */
     /* Called for each line that cannot be taken, with its number among those that are no comments. NULL is fine. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
     void *bad_line_ctx;
@@ -87,10 +89,10 @@ enum kap_status kap_line_parse(struct kap_line_parser *lp, struct kap_series_cac
 /* The same for a body that arrives in pieces, wherever they are cut. Each is read while it is in the processor's
  * caches. An incomplete line waits for the next piece. The series cache keeps all series that leave it until the
  * batch is cleared. */
-void kap_line_begin_pieces(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
+void kap_line_begin_chunks(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
                            const struct kap_line_options *opts, struct kap_line_batch *out);
-void kap_line_piece(struct kap_line_parser *lp, struct kap_str text);
-enum kap_status kap_line_end_pieces(struct kap_line_parser *lp, struct kap_error *err);
+void kap_line_add_chunk(struct kap_line_parser *lp, struct kap_str text);
+enum kap_status kap_line_end_chunks(struct kap_line_parser *lp, struct kap_error *err);
 
 enum kap_line_place { KAP_LINE_MEASUREMENT = 1, KAP_LINE_TAG = 2 /* key or value */, KAP_LINE_FIELD_KEY = 4 };
 /* Writes a name, escaped for its place in a line. What the format cannot express is written as Telegraf does: a newline

@@ -5,16 +5,16 @@
 #include "base/mem.h"
 #include "base/data/line_message.h"
 
-enum { REST_KEPT = 64 << 10 }; /* room for longer lines is given back */
+enum { REST_KEPT_BYTES = 64 << 10 }; /* room for longer lines is given back */
 
-struct kap_line_pieces {
+struct kap_line_chunks {
     struct kap_line_options opts;
     struct kap_error err;
     struct kap_buf rest; /* of the pieces before: begins with a line that has not ended yet */
-    size_t enough;       /* so long it must be before it is read again: a newline in quotes did not end that line */
+    size_t retry_bytes;  /* so long it must be before it is read again: a newline in quotes did not end that line */
 };
 
-void kap_line_pieces_free(struct kap_line_pieces *ps)
+void kap_line_chunks_free(struct kap_line_chunks *ps)
 {
     if (!ps)
         return;
@@ -22,21 +22,21 @@ void kap_line_pieces_free(struct kap_line_pieces *ps)
     kap_free(ps);
 }
 
-void kap_line_begin_pieces(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
+void kap_line_begin_chunks(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
                            const struct kap_line_options *opts, struct kap_line_batch *out)
 {
-    if (!lp->pieces)
-        lp->pieces = KAP_NEW(struct kap_line_pieces);
-    struct kap_line_pieces *ps = lp->pieces;
+    if (!lp->chunks)
+        lp->chunks = KAP_NEW(struct kap_line_chunks);
+    struct kap_line_chunks *ps = lp->chunks;
     ps->opts = *opts;
     kap_buf_reset(&ps->rest);
-    ps->enough = 0;
+    ps->retry_bytes = 0;
     kap_line_begin(lp, cache, source, &ps->opts, out);
     kap_series_unlock(cache);
     lp->failures.err = &ps->err;
 }
 
-static struct kap_str after(struct kap_str text, const char *p)
+static struct kap_str text_from(struct kap_str text, const char *p)
 {
     return kap_strn(p, (size_t)(text.p + text.n - p));
 }
@@ -47,13 +47,13 @@ static struct kap_str read_lines(struct kap_line_parser *lp, struct kap_str text
     const char *newline = memrchr(text.p, '\n', text.n);
     if (!newline)
         return text;
-    return after(text, kap_line_read(lp, kap_strn(text.p, (size_t)(newline + 1 - text.p)), true));
+    return text_from(text, kap_line_read(lp, kap_strn(text.p, (size_t)(newline + 1 - text.p)), true));
 }
 
 /* Each time it is read in vain it has to become twice as long: so a long text in quotes is not read again with every piece. */
-static void keep(struct kap_line_pieces *ps, struct kap_str left)
+static void save_rest(struct kap_line_chunks *ps, struct kap_str left)
 {
-    ps->enough = left.n && memchr(left.p, '\n', left.n) ? 2 * left.n : 0;
+    ps->retry_bytes = left.n && memchr(left.p, '\n', left.n) ? 2 * left.n : 0;
     ps->rest.n = 0; /* where it may lie itself: there is room */
     if (left.n)
         memmove(kap_buf_reserve(&ps->rest, left.n), left.p, left.n);
@@ -62,32 +62,32 @@ static void keep(struct kap_line_pieces *ps, struct kap_str left)
 
 /* The line that was cut in two, with the first newline of this piece. Returns the text after it; empty: the line
  * continues. */
-static struct kap_str put_together(struct kap_line_parser *lp, struct kap_str text)
+static struct kap_str complete_split_line(struct kap_line_parser *lp, struct kap_str text)
 {
-    struct kap_line_pieces *ps = lp->pieces;
+    struct kap_line_chunks *ps = lp->chunks;
     const char *newline = memchr(text.p, '\n', text.n);
-    const struct kap_str behind = newline ? after(text, newline + 1) : kap_strn(text.p + text.n, 0);
-    kap_buf_addn(&ps->rest, text.p, text.n - behind.n);
-    if (newline && ps->rest.n >= ps->enough) {
+    const struct kap_str remainder = newline ? text_from(text, newline + 1) : kap_strn(text.p + text.n, 0);
+    kap_buf_addn(&ps->rest, text.p, text.n - remainder.n);
+    if (newline && ps->rest.n >= ps->retry_bytes) {
         const struct kap_str left = read_lines(lp, kap_buf_str(&ps->rest));
         if (left.n == 0) {
             kap_buf_reset(&ps->rest);
-            return behind;
+            return remainder;
         }
-        keep(ps, left);
+        save_rest(ps, left);
     }
-    kap_buf_add(&ps->rest, behind);
+    kap_buf_add(&ps->rest, remainder);
     return kap_strn(text.p + text.n, 0);
 }
 
-void kap_line_piece(struct kap_line_parser *lp, struct kap_str text)
+void kap_line_add_chunk(struct kap_line_parser *lp, struct kap_str text)
 {
-    struct kap_line_pieces *ps = lp->pieces;
+    struct kap_line_chunks *ps = lp->chunks;
     kap_series_lock(lp->cache);
     if (ps->rest.n > 0)
-        text = put_together(lp, text);
+        text = complete_split_line(lp, text);
     if (text.n > 0)
-        keep(ps, read_lines(lp, text));
+        save_rest(ps, read_lines(lp, text));
     kap_series_unlock(lp->cache);
 }
 
@@ -100,15 +100,15 @@ void kap_line_read_message(struct kap_line_parser *lp, struct kap_str text, int6
     lp->out->assigned_ns = 0;
 }
 
-enum kap_status kap_line_end_pieces(struct kap_line_parser *lp, struct kap_error *err)
+enum kap_status kap_line_end_chunks(struct kap_line_parser *lp, struct kap_error *err)
 {
-    struct kap_line_pieces *ps = lp->pieces;
+    struct kap_line_chunks *ps = lp->chunks;
     kap_series_lock(lp->cache);
     (void)kap_line_read(lp, kap_buf_str(&ps->rest), false);
-    const enum kap_status st = kap_line_done(lp); /* which completes the message */
+    const enum kap_status st = kap_line_finish(lp); /* which completes the message */
     if (st != KAP_OK && err)
         *err = ps->err;
-    if (ps->rest.cap > REST_KEPT)
+    if (ps->rest.cap > REST_KEPT_BYTES)
         kap_buf_done(&ps->rest);
     return st;
 }

@@ -19,11 +19,11 @@
 
 enum {
     KEY_MAX = 30000,
-    WRITE_AHEAD = 12, /* points */
+    PREFETCH_POINTS = 12, /* points */
     /* characters that can be read behind the newline of a line without `end`: more than any of these reads at once */
-    BEHIND = 96,
+    READ_AHEAD_BYTES = 96,
 };
-#define IN_EACH static inline __attribute__((always_inline))
+#define ALWAYS_INLINE static inline __attribute__((always_inline))
 
 /* ---- series ---- */
 
@@ -46,7 +46,7 @@ static const char *find_key_end(const char *p, const char *end)
     return p;
 }
 
-static struct kap_series *other_series(struct kap_line_parser *lp, const char *p)
+static struct kap_series *look_up_series(struct kap_line_parser *lp, const char *p)
 {
     const char *stop = find_key_end(p, lp->end);
     if (stop == lp->end || *stop != ' ')
@@ -55,55 +55,55 @@ static struct kap_series *other_series(struct kap_line_parser *lp, const char *p
     return kap_series_find(lp->cache, lp->source, key, kap_series_hash(lp->source, key));
 }
 
-static __attribute__((noinline)) bool change_form(struct kap_line_parser *lp, const struct kap_family *family)
+static __attribute__((noinline)) bool select_layout(struct kap_line_parser *lp, const struct kap_family *family)
 {
-    struct kap_line_form **at = &lp->forms[(uintptr_t)family / 32 % KAP_LINE_FORMS];
+    struct kap_line_layout **at = &lp->layouts[(uintptr_t)family / 32 % KAP_LINE_LAYOUTS];
     if (family->source != lp->source)
         return false;
     if (family->is_shuffled && !lp->opts->discard) {
         lp->family = family;
-        lp->form = NULL;
+        lp->layout = NULL;
         return true;
     }
     if (!*at) {
-        *at = KAP_NEW(struct kap_line_form);
+        *at = KAP_NEW(struct kap_line_layout);
         for (size_t i = 0; i < KAP_LINE_FIELDS; i++)
             (*at)->keys[i].text[0] = UINT64_MAX;
     }
     if ((*at)->family != family || (*at)->batch != lp->nbatches) {
         (*at)->family = family;
         (*at)->batch = lp->nbatches;
-        (*at)->made = 0;
+        (*at)->valid_shapes = 0;
     }
     lp->family = family;
-    lp->form = *at;
+    lp->layout = *at;
     return true;
 }
 
 /* Whether the text begins with the key of `s`, and a space. */
-IN_EACH bool is_of(const struct kap_series *s, const char *p, const char *end)
+ALWAYS_INLINE bool starts_with_series(const struct kap_series *s, const char *p, const char *end)
 {
-    return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_is(kap_strn(s->key, s->nkey), p);
+    return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_bytes_equal(kap_strn(s->key, s->nkey), p);
 }
 
-IN_EACH struct kap_series *series(struct kap_line_parser *lp, const char *p)
+ALWAYS_INLINE struct kap_series *parse_series(struct kap_line_parser *lp, const char *p)
 {
     struct kap_series *s = lp->next;
-    if (s && is_of(s, p, lp->end) && (s->family == lp->family || change_form(lp, s->family))) {
-        kap_line_go_on(lp, s);
+    if (s && starts_with_series(s, p, lp->end) && (s->family == lp->family || select_layout(lp, s->family))) {
+        kap_line_advance_series(lp, s);
     } else {
-        s = other_series(lp, p);
-        if (!s || !change_form(lp, s->family))
+        s = look_up_series(lp, p);
+        if (!s || !select_layout(lp, s->family))
             return NULL;
-        kap_line_remember(lp, s);
+        kap_line_learn_series(lp, s);
     }
-    return s->odd || s->nkey > KEY_MAX ? NULL : s;
+    return s->needs_slow_path || s->nkey > KEY_MAX ? NULL : s;
 }
 
 /* ---- keys of fields ---- */
 
 /* A key without any character that means something: NULL for the others. */
-static const struct kap_sym *plain_key(struct kap_line_parser *lp, const char *p)
+static const struct kap_sym *parse_plain_key(struct kap_line_parser *lp, const char *p)
 {
     const char *start = p, *end = lp->end;
 #ifdef __SSE2__
@@ -118,14 +118,14 @@ static const struct kap_sym *plain_key(struct kap_line_parser *lp, const char *p
             return NULL;
     if (p == end || p == start || p - start > KEY_MAX)
         return NULL;
-    return kap_series_name(lp->cache, kap_strn(start, (size_t)(p - start)));
+    return kap_series_intern_name(lp->cache, kap_strn(start, (size_t)(p - start)));
 }
 
 /* The first words of `text`, which are to be compared. */
-static void set_guess(struct kap_line_guess *g, const struct kap_sym *key)
+static void predict_key(struct kap_line_predicted_key *g, const struct kap_sym *key)
 {
     char text[16] = { 0 }, mask[16] = { 0 };
-    *g = (struct kap_line_guess){ .key = key, .n = key->n + 1, .text = { UINT64_MAX } };
+    *g = (struct kap_line_predicted_key){ .key = key, .n = key->n + 1, .text = { UINT64_MAX } };
     if (g->n > sizeof text)
         return;
     memcpy(text, key->s, key->n);
@@ -136,14 +136,14 @@ static void set_guess(struct kap_line_guess *g, const struct kap_sym *key)
 }
 
 /* Whether the text at p is the key with its '='. */
-IN_EACH bool is_guess(const struct kap_line_guess *g, const char *p, const char *end)
+ALWAYS_INLINE bool is_predicted_key(const struct kap_line_predicted_key *g, const char *p, const char *end)
 {
-    return kap_has(p, end, 16) &&
+    return kap_has_bytes(p, end, 16) &&
            (((kap_load_eight(p) & g->mask[0]) ^ g->text[0]) | ((kap_load_eight(p + 8) & g->mask[1]) ^ g->text[1])) == 0;
 }
 
 #ifdef KAP_LINE_VECTORS
-KAP_WITH_AVX2 bool is_guess_with_avx2(const struct kap_line_guess *g, const char *p)
+KAP_WITH_AVX2 bool is_predicted_key_avx2(const struct kap_line_predicted_key *g, const char *p)
 {
     const __m128i differs = (kap_load_sixteen(p) & kap_load_sixteen(g->mask)) ^ kap_load_sixteen(g->text);
     return _mm_testz_si128(differs, differs);
@@ -151,56 +151,56 @@ KAP_WITH_AVX2 bool is_guess_with_avx2(const struct kap_line_guess *g, const char
 #endif
 
 /* A long one, or at the end of the text, or not the same as last time. */
-static __attribute__((noinline)) bool other_key(struct kap_line_parser *lp, uint32_t number, const char *p)
+static __attribute__((noinline)) bool parse_unpredicted_key(struct kap_line_parser *lp, uint32_t number, const char *p)
 {
-    struct kap_line_form *form = lp->form;
-    struct kap_line_guess *g = &form->keys[number];
+    struct kap_line_layout *layout = lp->layout;
+    struct kap_line_predicted_key *g = &layout->keys[number];
     if (g->n && (size_t)(lp->end - p) >= g->n && p[g->n - 1] == '=' && memcmp(p, g->key->s, g->n - 1) == 0)
         return true;
-    const struct kap_sym *key = plain_key(lp, p);
+    const struct kap_sym *key = parse_plain_key(lp, p);
     if (!key)
         return false;
-    set_guess(g, key);
-    form->made = 0;
+    predict_key(g, key);
+    layout->valid_shapes = 0;
     return true;
 }
 
-static __attribute__((noinline)) void change_type(struct kap_line_form *form, uint32_t number, enum kap_type type)
+static __attribute__((noinline)) void change_type(struct kap_line_layout *layout, uint32_t number, enum kap_type type)
 {
-    form->keys[number].type = type;
-    form->made = 0;
+    layout->keys[number].type = type;
+    layout->valid_shapes = 0;
 }
 
 /* NULL: a key is there twice. */
 static __attribute__((noinline)) const struct kap_line_shape *make_shape(struct kap_line_parser *lp, uint32_t n)
 {
-    struct kap_line_form *form = lp->form;
-    const struct kap_line_guess *g = form->keys;
+    struct kap_line_layout *layout = lp->layout;
+    const struct kap_line_predicted_key *g = layout->keys;
     for (uint32_t i = 1; i < n; i++)
         for (uint32_t k = 0; k < i; k++)
             if (g[i].key == g[k].key)
                 return NULL;
     struct kap_line_shape *shape = kap_line_shape_new(lp->out, n);
-    shape->family = form->family;
+    shape->family = layout->family;
     for (uint32_t i = 0; i < n; i++)
         shape->fields[i] = (struct kap_field){ g[i].key, { .type = g[i].type } };
-    kap_line_note_order(form->family, shape->fields, n);
-    form->shapes[n - 1] = shape;
-    form->made |= UINT64_C(1) << (n - 1);
-    if (form->family->is_shuffled)
-        lp->form = NULL;
+    kap_line_note_order(layout->family, shape->fields, n);
+    layout->shapes[n - 1] = shape;
+    layout->valid_shapes |= UINT64_C(1) << (n - 1);
+    if (layout->family->is_shuffled)
+        lp->layout = NULL;
     return shape;
 }
 
 /* Of a line with the first n fields. */
-IN_EACH const struct kap_line_shape *shape_of(struct kap_line_parser *lp, uint32_t n)
+ALWAYS_INLINE const struct kap_line_shape *get_shape(struct kap_line_parser *lp, uint32_t n)
 {
-    return lp->form->made >> (n - 1) & 1 ? lp->form->shapes[n - 1] : make_shape(lp, n);
+    return lp->layout->valid_shapes >> (n - 1) & 1 ? lp->layout->shapes[n - 1] : make_shape(lp, n);
 }
 
 /* ---- values ---- */
 
-static const char *string(struct kap_line_parser *lp, const char *p, struct kap_value *v)
+static const char *parse_string(struct kap_line_parser *lp, const char *p, struct kap_value *v)
 {
     const char *start = ++p, *end = lp->end;
     while (p < end && *p != '"' && *p != '\\' && *p != '\n')
@@ -208,55 +208,56 @@ static const char *string(struct kap_line_parser *lp, const char *p, struct kap_
     if (p == end || *p != '"' || !kap_ends_value(p + 1, end))
         return NULL;
     const struct kap_str s = kap_strn(start, (size_t)(p - start));
-    *v = kap_value_s(lp->opts->discard ? kap_strn("", 0) : kap_line_text(lp->out, s));
+    *v = kap_value_s(lp->opts->discard ? kap_strn("", 0) : kap_line_copy_text(lp->out, s));
     return p + 1;
 }
 
-static const char *boolean(struct kap_line_parser *lp, const char *p, struct kap_value *v)
+static const char *parse_boolean(struct kap_line_parser *lp, const char *p, struct kap_value *v)
 {
     const char *end = lp->end;
-    const bool yes = *p == 't' || *p == 'T';
-    *v = kap_value_b(yes);
+    const bool is_true = *p == 't' || *p == 'T';
+    *v = kap_value_b(is_true);
     if (kap_ends_value(p + 1, end))
         return p + 1;
-    const ptrdiff_t n = yes ? 4 : 5;
+    const ptrdiff_t n = is_true ? 4 : 5;
     if (end - p < n || !kap_ends_value(p + n, end))
         return NULL;
-    const bool known = yes ? !memcmp(p, "true", 4) || !memcmp(p, "True", 4) || !memcmp(p, "TRUE", 4)
-                           : !memcmp(p, "false", 5) || !memcmp(p, "False", 5) || !memcmp(p, "FALSE", 5);
-    return known ? p + n : NULL;
+    const bool is_valid = is_true ? !memcmp(p, "true", 4) || !memcmp(p, "True", 4) || !memcmp(p, "TRUE", 4)
+                                  : !memcmp(p, "false", 5) || !memcmp(p, "False", 5) || !memcmp(p, "FALSE", 5);
+    return is_valid ? p + n : NULL;
 }
 
 /* Any value. Returns its end. */
-IN_EACH const char *read_value(struct kap_line_parser *lp, const char *p, struct kap_value *ret)
+ALWAYS_INLINE const char *parse_value(struct kap_line_parser *lp, const char *p, struct kap_value *ret)
 {
     if (p == lp->end)
         return NULL;
     switch (*p) {
     case '0' ... '9':
     case '-':
-    case '.': return kap_line_number(p, lp->end, ret);
-    case '"': return string(lp, p, ret);
+    case '.': return kap_line_parse_number(p, lp->end, ret);
+    case '"': return parse_string(lp, p, ret);
     case 't':
     case 'T':
     case 'f':
-    case 'F': return boolean(lp, p, ret);
+    case 'F': return parse_boolean(lp, p, ret);
     default: return NULL;
     }
 }
 
-static const char *other_value(struct kap_line_parser *lp, uint32_t number, const char *p, union kap_cell *ret)
+static const char *parse_unpredicted_value(struct kap_line_parser *lp, uint32_t number, const char *p,
+                                           union kap_cell *ret)
 {
     struct kap_value v;
-    p = read_value(lp, p, &v);
+    p = parse_value(lp, p, &v);
     if (!p || lp->opts->discard)
         return p;
     if (v.type == KAP_STRING)
-        ret->s = kap_line_string(lp->out, v.s);
+        ret->s = kap_line_box_string(lp->out, v.s);
     else
         ret->i = v.type == KAP_BOOL ? v.b : v.i;
-    if (v.type != lp->form->keys[number].type)
-        change_type(lp->form, number, v.type);
+    if (v.type != lp->layout->keys[number].type)
+        change_type(lp->layout, number, v.type);
     return p;
 }
 
@@ -265,19 +266,19 @@ static const char *other_value(struct kap_line_parser *lp, uint32_t number, cons
 /* Up to the space, newline or end behind the fields. Returns how many there are, 0: the line has another form. */
 typedef uint32_t fields_fn(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret);
 
-IN_EACH uint32_t fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+ALWAYS_INLINE uint32_t parse_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
-    const struct kap_line_guess *g = lp->form->keys;
+    const struct kap_line_predicted_key *g = lp->layout->keys;
     const char *p = *line;
     for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++, g++) {
-        if (!is_guess(g, p, end) && !other_key(lp, n, p))
+        if (!is_predicted_key(g, p, end) && !parse_unpredicted_key(lp, n, p))
             return 0;
         p += g->n;
         struct kap_value v;
-        const char *stop = kap_has(p, end, 10) ? kap_line_short_number(p, &v) : NULL;
+        const char *stop = kap_has_bytes(p, end, 10) ? kap_line_parse_short_number(p, &v) : NULL;
         if (stop && kap_ends_value(stop, end) && (v.type == g->type || lp->opts->discard))
             ret[n].i = v.i;
-        else if (!(stop = other_value(lp, n, p, &ret[n])))
+        else if (!(stop = parse_unpredicted_value(lp, n, p, &ret[n])))
             return 0;
         n++;
         p = stop;
@@ -290,21 +291,21 @@ IN_EACH uint32_t fields(struct kap_line_parser *lp, const char **line, const cha
 }
 
 #ifdef KAP_LINE_VECTORS
-KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
+KAP_WITH_AVX2 uint32_t scan_fields_avx2(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
 {
-    const struct kap_line_guess *g = lp->form->keys;
+    const struct kap_line_predicted_key *g = lp->layout->keys;
     const char *p = *line, *from = p;
     uint64_t ends = kap_line_find_ends(from);
     for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++, g++) {
-        if (!is_guess_with_avx2(g, p) && !other_key(lp, n, p))
+        if (!is_predicted_key_avx2(g, p) && !parse_unpredicted_key(lp, n, p))
             return 0;
         p += g->n;
         if (ends == 0)
             ends = kap_line_find_ends(from = p);
         const char *stop = from + _tzcnt_u64(ends);
-        const enum kap_type type = kap_line_number_to(p, stop, wanted, &ret[n]);
+        const enum kap_type type = kap_line_parse_number_avx2(p, stop, wanted, &ret[n]);
         if (type == KAP_MISSING || (wanted && type != g->type)) {
-            const char *end = other_value(lp, n, p, &ret[n]);
+            const char *end = parse_unpredicted_value(lp, n, p, &ret[n]);
             if (!end)
                 return 0;
             if (end != stop) /* a string with a space, or the value is longer than what was looked at */
@@ -322,13 +323,13 @@ KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **l
 }
 
 __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
-wanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+parse_fields_avx2(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
-    return fields_between(lp, line, true, ret);
+    return scan_fields_avx2(lp, line, true, ret);
 }
 
 /* Checks the fields in 64 characters at once. False: a value is not a number without sign and exponent, or a key is unusual. */
-KAP_WITH_AVX2 bool plain_numbers(const char **line)
+KAP_WITH_AVX2 bool skip_plain_numbers(const char **line)
 {
     for (const char *from = *line;;) {
         const uint64_t all = kap_line_find_ends(from), last = all & ~kap_line_find_range(from, ',', ',');
@@ -350,26 +351,26 @@ KAP_WITH_AVX2 bool plain_numbers(const char **line)
 /* Fields that no task reads are only checked. A measurement with other values than plain numbers is likely to have them
  * again, so the rest of its lines in the batch are checked value by value, and not twice. */
 __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
-unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+validate_fields_avx2(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
-    if (lp->form->mixed_batch != lp->nbatches) {
+    if (lp->layout->mixed_batch != lp->nbatches) {
         const char *p = *line;
-        if (plain_numbers(&p)) {
+        if (skip_plain_numbers(&p)) {
             *line = p;
             return 1; /* The number of these fields is not used. */
         }
-        lp->form->mixed_batch = lp->nbatches;
+        lp->layout->mixed_batch = lp->nbatches;
     }
-    return fields_between(lp, line, false, ret);
+    return scan_fields_avx2(lp, line, false, ret);
 }
 #endif
 
-static const char *other_time(struct kap_line_parser *lp, const char *p, int64_t *ret_ns)
+static const char *parse_new_timestamp(struct kap_line_parser *lp, const char *p, int64_t *ret_ns)
 {
     uint64_t m = 0;
-    const char *stop = kap_line_digits(p, lp->end, &m);
+    const char *stop = kap_line_parse_digits(p, lp->end, &m);
     const size_t n = (size_t)(stop - p);
-    if (n == 0 || n > 19 || m > (uint64_t)lp->most_units || (stop < lp->end && *stop != '\n'))
+    if (n == 0 || n > 19 || m > (uint64_t)lp->max_timestamp || (stop < lp->end && *stop != '\n'))
         return NULL;
     *ret_ns = (int64_t)m * (lp->opts->unit_ns ? lp->opts->unit_ns : kap_line_guess_unit(m));
     if (stop < lp->end && n >= 8) {
@@ -383,27 +384,27 @@ static const char *other_time(struct kap_line_parser *lp, const char *p, int64_t
 }
 
 /* Writers send many points of one moment. */
-IN_EACH const char *timestamp(struct kap_line_parser *lp, const char *p, const char *end, int64_t *ret_ns)
+ALWAYS_INLINE const char *parse_timestamp(struct kap_line_parser *lp, const char *p, const char *end, int64_t *ret_ns)
 {
     const uint32_t n = lp->time.n;
-    if (n && kap_has(p, end, 20) && kap_load_eight(p) == lp->time.first && kap_load_eight(p + n - 8) == lp->time.last &&
-        (n <= 16 || kap_load_eight(p + 8) == lp->time.ninth)) {
+    if (n && kap_has_bytes(p, end, 20) && kap_load_eight(p) == lp->time.first &&
+        kap_load_eight(p + n - 8) == lp->time.last && (n <= 16 || kap_load_eight(p + 8) == lp->time.ninth)) {
         *ret_ns = lp->time.ns;
         return p + n - 1;
     }
-    return other_time(lp, p, ret_ns);
+    return parse_new_timestamp(lp, p, ret_ns);
 }
 
-/* The rest of a line whose fields have no usual order. Returns what line() does. */
-static __attribute__((noinline)) const char *read_shuffled(struct kap_line_parser *lp, struct kap_series *s,
-                                                           const char *p)
+/* The rest of a line whose fields have no usual order. Returns what parse_line() does. */
+static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line_parser *lp, struct kap_series *s,
+                                                                 const char *p)
 {
     struct kap_line_batch *b = lp->out;
     struct kap_field read[KAP_LINE_FIELDS];
     uint32_t n = 0;
     for (;; p++) {
-        if (n == KAP_LINE_FIELDS || !(read[n].key = plain_key(lp, p)) ||
-            !(p = read_value(lp, p + read[n].key->n + 1, &read[n].v)))
+        if (n == KAP_LINE_FIELDS || !(read[n].key = parse_plain_key(lp, p)) ||
+            !(p = parse_value(lp, p + read[n].key->n + 1, &read[n].v)))
             return NULL;
         n++;
         if (p == lp->end || *p != ',')
@@ -412,7 +413,7 @@ static __attribute__((noinline)) const char *read_shuffled(struct kap_line_parse
     int64_t time_ns = lp->default_ns;
     if (p == lp->end || *p != ' ')
         b->assigned_ns = time_ns;
-    else if (!(p = timestamp(lp, p + 1, lp->end, &time_ns)))
+    else if (!(p = parse_timestamp(lp, p + 1, lp->end, &time_ns)))
         return NULL;
     const struct kap_line_shape *shape = kap_line_store_sorted(b, s->family, read, n, b->cells + b->ncells);
     if (!shape)
@@ -423,10 +424,10 @@ static __attribute__((noinline)) const char *read_shuffled(struct kap_line_parse
 }
 
 /* Returns the line's end; NULL: it has another form, or is wrong. */
-IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
-                         fields_fn *read_fields)
+ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
+                                     fields_fn *read_fields)
 {
-    struct kap_series *s = series(lp, p);
+    struct kap_series *s = parse_series(lp, p);
     if (!s)
         return NULL;
     p += s->nkey + 1;
@@ -434,18 +435,18 @@ IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *
     KAP_GROW(b->cells, b->cap_cells, b->ncells + KAP_LINE_FIELDS);
     KAP_GROW(b->points, b->cap, b->n + 1);
     if (wanted) {
-        __builtin_prefetch(b->points + b->n + WRITE_AHEAD, 1); /* a worker had it last */
-        __builtin_prefetch(b->cells + b->ncells + WRITE_AHEAD * 2, 1);
+        __builtin_prefetch(b->points + b->n + PREFETCH_POINTS, 1); /* a worker had it last */
+        __builtin_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2, 1);
     }
-    if (__builtin_expect(wanted && !lp->form, 0))
-        return read_shuffled(lp, s, p);
+    if (__builtin_expect(wanted && !lp->layout, 0))
+        return parse_shuffled_line(lp, s, p);
     const uint32_t n = read_fields(lp, &p, end, b->cells + b->ncells);
-    const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? shape_of(lp, n) : &kap_line_no_fields;
+    const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? get_shape(lp, n) : &kap_line_no_fields;
     if (!shape)
         return NULL;
     int64_t time_ns = lp->default_ns;
     if (!kap_at_end(p, end) && *p == ' ') {
-        p = timestamp(lp, p + 1, end, &time_ns);
+        p = parse_timestamp(lp, p + 1, end, &time_ns);
         if (!p)
             return NULL;
     } else {
@@ -457,11 +458,11 @@ IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *
 }
 
 /* Lines that begin before `limit`. Blank ones, comments and white space in front are for the careful parser. */
-IN_EACH const char *lines(struct kap_line_parser *lp, const char *p, const char *end, const char *limit, bool wanted,
-                          fields_fn *read_fields)
+ALWAYS_INLINE const char *parse_lines(struct kap_line_parser *lp, const char *p, const char *end, const char *limit,
+                                      bool wanted, fields_fn *read_fields)
 {
     while (p < limit && (unsigned char)*p > '#') {
-        const char *next = line(lp, p, end, wanted, read_fields);
+        const char *next = parse_line(lp, p, end, wanted, read_fields);
         if (!next)
             break;
         p = next + 1;
@@ -469,22 +470,22 @@ IN_EACH const char *lines(struct kap_line_parser *lp, const char *p, const char 
     return p;
 }
 
-static const char *lines_before_others(struct kap_line_parser *lp, const char *p, const char *limit)
+static const char *parse_lines_portable(struct kap_line_parser *lp, const char *p, const char *limit)
 {
-    return lines(lp, p, NULL, limit, !lp->opts->discard, fields);
+    return parse_lines(lp, p, NULL, limit, !lp->opts->discard, parse_fields);
 }
 
 #ifdef KAP_LINE_VECTORS
-__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *lines_with_avx2(struct kap_line_parser *lp,
-                                                                                   const char *p, const char *limit)
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *parse_lines_avx2(struct kap_line_parser *lp,
+                                                                                    const char *p, const char *limit)
 {
-    return lines(lp, p, NULL, limit, true, wanted_fields);
+    return parse_lines(lp, p, NULL, limit, true, parse_fields_avx2);
 }
 
-__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *unwanted_lines(struct kap_line_parser *lp,
-                                                                                  const char *p, const char *limit)
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *validate_lines_avx2(struct kap_line_parser *lp,
+                                                                                       const char *p, const char *limit)
 {
-    return lines(lp, p, NULL, limit, false, unwanted_fields);
+    return parse_lines(lp, p, NULL, limit, false, validate_fields_avx2);
 }
 
 static bool has_avx2(void)
@@ -493,29 +494,30 @@ static bool has_avx2(void)
 }
 #endif
 
-static const char *last_lines(struct kap_line_parser *lp, const char *p)
+static const char *parse_last_lines(struct kap_line_parser *lp, const char *p)
 {
-    return lines(lp, p, lp->end, lp->end, !lp->opts->discard, fields);
+    return parse_lines(lp, p, lp->end, lp->end, !lp->opts->discard, parse_fields);
 }
 
-void kap_line_usual_begin(struct kap_line_parser *lp, struct kap_str body)
+void kap_line_begin_fast_path(struct kap_line_parser *lp, struct kap_str body)
 {
     lp->end = body.p + body.n;
-    lp->last_newline = body.n > BEHIND ? memrchr(body.p, '\n', body.n - BEHIND) : NULL;
+    lp->last_newline = body.n > READ_AHEAD_BYTES ? memrchr(body.p, '\n', body.n - READ_AHEAD_BYTES) : NULL;
     lp->time.n = 0;
 }
 
-const char *kap_line_usual(struct kap_line_parser *lp, const char *p)
+const char *kap_line_parse_fast(struct kap_line_parser *lp, const char *p)
 {
     if (lp->last_newline && p <= lp->last_newline) {
 #ifdef KAP_LINE_VECTORS
         if (!lp->opts->portable && has_avx2())
-            p = lp->opts->discard ? unwanted_lines(lp, p, lp->last_newline) : lines_with_avx2(lp, p, lp->last_newline);
+            p = lp->opts->discard ? validate_lines_avx2(lp, p, lp->last_newline)
+                                  : parse_lines_avx2(lp, p, lp->last_newline);
         else
 #endif
-            p = lines_before_others(lp, p, lp->last_newline);
+            p = parse_lines_portable(lp, p, lp->last_newline);
         if (p <= lp->last_newline)
             return p;
     }
-    return last_lines(lp, p);
+    return parse_last_lines(lp, p);
 }

@@ -26,7 +26,7 @@ static inline __attribute__((always_inline)) bool kap_at_end(const char *p, cons
 {
     return end && p == end;
 }
-static inline __attribute__((always_inline)) bool kap_has(const char *p, const char *end, ptrdiff_t n)
+static inline __attribute__((always_inline)) bool kap_has_bytes(const char *p, const char *end, ptrdiff_t n)
 {
     return !end || end - p >= n;
 }
@@ -44,13 +44,13 @@ static inline uint64_t kap_load_eight(const char *p)
 }
 
 /* The lowest bit that is set is in the first byte that is no digit; 0: all are. */
-static inline uint64_t kap_not_digits(uint64_t word)
+static inline uint64_t kap_find_non_digits(uint64_t word)
 {
     return ((word + KAP_EIGHT(0x06)) | word) & KAP_EIGHT(0xf0);
 }
 
 /* Of eight digits, the first in the lowest byte. */
-static inline uint64_t kap_eight_digits(uint64_t word)
+static inline uint64_t kap_convert_eight_digits(uint64_t word)
 {
     word = word * 2561 >> 8;
     word = (word & UINT64_C(0x00ff00ff00ff00ff)) * 6553601 >> 16;
@@ -58,19 +58,19 @@ static inline uint64_t kap_eight_digits(uint64_t word)
 }
 
 /* Behind the digits that begin at p; *m wraps around after 19 of them. */
-static inline const char *kap_line_digits(const char *p, const char *end, uint64_t *m)
+static inline const char *kap_line_parse_digits(const char *p, const char *end, uint64_t *m)
 {
 #if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
     static const uint32_t power[] = { 1, 10, 100, 1000, 10000, 100000, 1000000, 10000000 };
     while (end - p >= 8) {
-        const uint64_t word = kap_load_eight(p) ^ KAP_EIGHT('0'), other = kap_not_digits(word);
+        const uint64_t word = kap_load_eight(p) ^ KAP_EIGHT('0'), other = kap_find_non_digits(word);
         if (other) {
             const unsigned n = (unsigned)__builtin_ctzll(other) / 8;
             if (n)
-                *m = *m * power[n] + kap_eight_digits(word << (64 - 8 * n)); /* zeros in front */
+                *m = *m * power[n] + kap_convert_eight_digits(word << (64 - 8 * n)); /* zeros in front */
             return p + n;
         }
-        *m = *m * 100000000 + kap_eight_digits(word);
+        *m = *m * 100000000 + kap_convert_eight_digits(word);
         p += 8;
     }
 #endif
@@ -93,28 +93,30 @@ static inline void kap_value_put_i(struct kap_value *to, int64_t i)
 
 /* Most numbers: up to seven digits and perhaps a point, no sign. Ten characters can be read. Returns the position
  * after them, where the number may continue: the caller has to check. NULL: another form. */
-static inline __attribute__((always_inline)) const char *kap_line_short_number(const char *p, struct kap_value *ret)
+static inline __attribute__((always_inline)) const char *kap_line_parse_short_number(const char *p,
+                                                                                     struct kap_value *ret)
 {
 #if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
     uint64_t word = kap_load_eight(p) ^ KAP_EIGHT('0');
-    const uint64_t other = kap_not_digits(word);
+    const uint64_t other = kap_find_non_digits(word);
     if (!other)
         return NULL;
-    const unsigned whole = (unsigned)__builtin_ctzll(other) & ~7u; /* in bits */
-    p += whole / 8;
+    const unsigned leading_bits = (unsigned)__builtin_ctzll(other) & ~7u; /* in bits */
+    p += leading_bits / 8;
     if (*p == '.') { /* the digits behind it move up to those in front */
-        const uint64_t front = (UINT64_C(1) << whole) - 1;
+        const uint64_t front = (UINT64_C(1) << leading_bits) - 1;
         word = (word & front) | (word >> 8 & ~front);
-        const unsigned n = (unsigned)__builtin_ctzll(kap_not_digits(word) | UINT64_C(0xf0) << 56) & ~7u;
-        p += (n - whole) / 8 + 1;
+        const unsigned n = (unsigned)__builtin_ctzll(kap_find_non_digits(word) | UINT64_C(0xf0) << 56) & ~7u;
+        p += (n - leading_bits) / 8 + 1;
         if (n == 0)
             return NULL;
-        kap_value_put_f(ret, (double)(int64_t)kap_eight_digits(word << (64 - n)) / kap_exact_power[(n - whole) / 8]);
+        kap_value_put_f(ret, (double)(int64_t)kap_convert_eight_digits(word << (64 - n)) /
+                                 kap_exact_power[(n - leading_bits) / 8]);
         return p;
     }
-    if (whole == 0)
+    if (leading_bits == 0)
         return NULL;
-    const int64_t m = (int64_t)kap_eight_digits(word << (64 - whole));
+    const int64_t m = (int64_t)kap_convert_eight_digits(word << (64 - leading_bits));
     if (*p == 'i') {
         kap_value_put_i(ret, m);
         return p + 1;
@@ -135,13 +137,13 @@ KAP_WITH_AVX2 __m128i kap_load_sixteen(const void *p)
 }
 
 /* The number of `n` digits, and perhaps a point behind the first `whole`, in characters that are less '0'. */
-KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
+KAP_WITH_AVX2 uint64_t kap_convert_digits_avx2(__m128i text, unsigned nleading, size_t n)
 {
     /* Which character goes where, so that the last digit is the last of sixteen; -1 puts a zero. */
     static const signed char order[32] = { -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
                                            0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15 };
     __m128i from = kap_load_sixteen(order + n);
-    from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(whole - 1)))); /* past the point */
+    from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(nleading - 1)))); /* past the point */
     const __m128i digits = _mm_shuffle_epi8(text, from);
     const __m128i twos = _mm_maddubs_epi16(digits, _mm_set1_epi16(1 << 8 | 10));
     const __m128i fours = _mm_madd_epi16(twos, _mm_set1_epi32(1 << 16 | 100));
@@ -152,7 +154,7 @@ KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
 
 /* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. Without `wanted` the
  * number is only checked. Returns FLOAT or INT; MISSING: another form. */
-KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, bool wanted, union kap_cell *ret)
+KAP_WITH_AVX2 enum kap_type kap_line_parse_number_avx2(const char *p, const char *end, bool wanted, union kap_cell *ret)
 {
     const size_t n = (size_t)(end - p);
     const __m128i text = _mm_sub_epi8(kap_load_sixteen(p), _mm_set1_epi8('0'));
@@ -161,14 +163,15 @@ KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, b
     const size_t ndigits = n - (other != 0);
     if (n > 15 || ndigits == 0 || (other & (other - 1)) != 0)
         return KAP_MISSING;
-    const unsigned whole = _tzcnt_u32(other | 1U << n); /* digits in front of what is none */
-    const bool is_float = (other == 0) | (p[whole] == '.');
-    if (!is_float && (p[whole] != 'i' || whole != ndigits))
+    const unsigned nleading = _tzcnt_u32(other | 1U << n); /* digits in front of what is none */
+    const bool is_float = (other == 0) | (p[nleading] == '.');
+    if (!is_float && (p[nleading] != 'i' || nleading != ndigits))
         return KAP_MISSING;
     if (wanted && is_float)
-        ret->f = (double)(int64_t)kap_digits_value(text, whole, ndigits) / kap_exact_power[ndigits - whole];
+        ret->f = (double)(int64_t)kap_convert_digits_avx2(text, nleading, ndigits) /
+                 kap_exact_power[ndigits - nleading];
     else if (wanted)
-        ret->i = (int64_t)kap_digits_value(text, whole, ndigits);
+        ret->i = (int64_t)kap_convert_digits_avx2(text, nleading, ndigits);
     return is_float ? KAP_FLOAT : KAP_INT;
 }
 
@@ -186,7 +189,7 @@ KAP_WITH_AVX2 uint64_t kap_line_find_ends(const char *p)
 /* The places of the characters from `least` to `most` among the next 64. */
 KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
 {
-    uint64_t places = 0;
+    uint64_t mask = 0;
     for (int half = 0; half < 2; half++) {
         const __m256i v = _mm256_loadu_si256((const __m256i *)(const void *)p + half);
         const __m256i above = _mm256_sub_epi8(v, _mm256_set1_epi8(least));
@@ -194,9 +197,9 @@ KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
                                   ? _mm256_cmpeq_epi8(v, _mm256_set1_epi8(least))
                                   : _mm256_cmpeq_epi8(_mm256_min_epu8(above, _mm256_set1_epi8((char)(most - least))),
                                                       above);
-        places |= (uint64_t)(uint32_t)_mm256_movemask_epi8(is_in) << 32 * half;
+        mask |= (uint64_t)(uint32_t)_mm256_movemask_epi8(is_in) << 32 * half;
     }
-    return places;
+    return mask;
 }
 
 /* Whether 20 bits in a row are set. A shorter integer with its i is not out of range. */
@@ -227,14 +230,14 @@ KAP_WITH_AVX2 bool kap_line_are_plain_fields(const char *p, uint64_t ends, unsig
 /* [-]digits[.digits], [-]digits followed by i, or digits followed by u, without an exponent, at most 19 digits, with the end of a value behind it. A
  * double made of two exact ones by one division is correctly rounded (W. Clinger, "How to read floating point numbers
  * accurately", 1990). NULL: another form, or no number. */
-static inline const char *kap_line_number(const char *p, const char *end, struct kap_value *ret)
+static inline const char *kap_line_parse_number(const char *p, const char *end, struct kap_value *ret)
 {
     const char *start = p;
     const bool negative = *p == '-';
     p += negative;
     uint64_t m = 0;
     const char *first = p;
-    p = kap_line_digits(p, end, &m);
+    p = kap_line_parse_digits(p, end, &m);
     ptrdiff_t n = p - first, fraction = 0;
     if (p < end && (*p == 'i' || (*p == 'u' && !negative))) {
         if (n == 0 || n > 18 || !kap_ends_value(p + 1, end))
@@ -244,7 +247,7 @@ static inline const char *kap_line_number(const char *p, const char *end, struct
     }
     if (p < end && *p == '.') {
         first = ++p;
-        p = kap_line_digits(p, end, &m);
+        p = kap_line_parse_digits(p, end, &m);
         fraction = p - first;
         n += fraction;
     }

@@ -12,7 +12,7 @@
 
 #define TIME_MIN (INT64_MIN + 2)
 
-const char *kap_line_end(const char *p, const char *end)
+const char *kap_line_find_end(const char *p, const char *end)
 {
     bool quoted = false, fields = false;
     size_t equals = 0, commas = 0;
@@ -43,7 +43,7 @@ static size_t skip_space(struct kap_str s, size_t i)
     return i;
 }
 
-static bool at(struct kap_str s, size_t i, char c)
+static bool is_char_at(struct kap_str s, size_t i, char c)
 {
     return i < s.n && s.p[i] == c;
 }
@@ -124,12 +124,12 @@ static enum kap_status scan_key(struct kap_str s, size_t *i, struct kap_error *e
 
 /* ---- fields ---- */
 
-static enum kap_status bad_number(struct kap_error *err)
+static enum kap_status fail_invalid_number(struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "invalid number");
 }
 
-static bool numeric(char c)
+static bool is_digit_or_point(char c)
 {
     return (c >= '0' && c <= '9') || c == '.';
 }
@@ -157,7 +157,7 @@ static enum kap_status check_unsigned(struct kap_str digits, struct kap_error *e
 
 /* What makes up a number, seen from its characters. */
 struct number {
-    bool is_int, is_unsigned, decimal, scientific;
+    bool is_int, is_unsigned, has_point, has_exponent;
 };
 
 static bool scan_digits(struct kap_str s, size_t *i, size_t start, struct number *n)
@@ -169,17 +169,17 @@ static bool scan_digits(struct kap_str s, size_t *i, size_t start, struct number
             continue;
         }
         if (c == '.') {
-            if (n->decimal)
+            if (n->has_point)
                 return false;
-            n->decimal = true;
+            n->has_point = true;
         }
         if (*i > start && (c == 'e' || c == 'E')) {
-            n->scientific = true;
+            n->has_exponent = true;
             continue;
         }
         if ((c == '+' || c == '-') && (s.p[*i - 1] == 'e' || s.p[*i - 1] == 'E'))
             continue;
-        if (!numeric(c))
+        if (!is_digit_or_point(c))
             return false;
     }
     return true;
@@ -189,21 +189,21 @@ static enum kap_status scan_number(struct kap_str s, size_t *i, struct kap_error
 {
     const size_t start = *i;
     struct number n = { 0 };
-    if (at(s, *i, '-') && ++*i == s.n)
-        return bad_number(err);
-    if (!scan_digits(s, i, start, &n) || ((n.is_int || n.is_unsigned) && (n.decimal || n.scientific)))
-        return bad_number(err);
+    if (is_char_at(s, *i, '-') && ++*i == s.n)
+        return fail_invalid_number(err);
+    if (!scan_digits(s, i, start, &n) || ((n.is_int || n.is_unsigned) && (n.has_point || n.has_exponent)))
+        return fail_invalid_number(err);
     const struct kap_str text = kap_strn(s.p + start, *i - start);
-    if (text.n == (size_t)n.is_int + n.decimal + (text.n && text.p[0] == '-'))
-        return bad_number(err);
+    if (text.n == (size_t)n.is_int + n.has_point + (text.n && text.p[0] == '-'))
+        return fail_invalid_number(err);
     if (n.is_int) {
         if (text.p[text.n - 1] != 'i')
-            return bad_number(err);
+            return fail_invalid_number(err);
         return check_int(kap_strn(text.p, text.n - 1), err);
     }
     if (n.is_unsigned) {
         if (text.p[text.n - 1] != 'u' || text.p[0] == '-')
-            return bad_number(err);
+            return fail_invalid_number(err);
         return check_unsigned(kap_strn(text.p, text.n - 1), err);
     }
     double f;
@@ -212,7 +212,7 @@ static enum kap_status scan_number(struct kap_str s, size_t *i, struct kap_error
     return KAP_OK;
 }
 
-static bool is_bool(struct kap_str s, bool *ret)
+static bool parse_bool(struct kap_str s, bool *ret)
 {
     static const char *const yes[] = { "t", "T", "true", "True", "TRUE" };
     static const char *const no[] = { "f", "F", "false", "False", "FALSE" };
@@ -231,7 +231,7 @@ static enum kap_status scan_bool(struct kap_str s, size_t *i, struct kap_error *
     while (*i < s.n && s.p[*i] != ',' && s.p[*i] != ' ')
         ++*i;
     bool b;
-    if (!is_bool(kap_strn(s.p + start, *i - start), &b))
+    if (!parse_bool(kap_strn(s.p + start, *i - start), &b))
         return kap_fail(err, KAP_EINVAL, "invalid boolean");
     return KAP_OK;
 }
@@ -247,7 +247,7 @@ static enum kap_status scan_value(struct kap_str s, size_t *i, struct kap_error 
         return kap_fail(err, KAP_EINVAL, "missing field value");
     const char first = s.p[eq + 1];
     ++*i;
-    if (numeric(first) || first == '-' || first == 'N' || first == 'n')
+    if (is_digit_or_point(first) || first == '-' || first == 'N' || first == 'n')
         return scan_number(s, i, err);
     if (first != '"')
         return scan_bool(s, i, err);
@@ -284,7 +284,7 @@ static enum kap_status scan_fields(struct kap_str s, size_t *i, struct kap_error
     return KAP_OK;
 }
 
-static size_t to_equals(struct kap_str s, size_t i)
+static size_t find_equals(struct kap_str s, size_t i)
 {
     const size_t start = i;
     while (i < s.n && !(s.p[i] == '=' && (i == start || s.p[i - 1] != '\\')))
@@ -292,7 +292,7 @@ static size_t to_equals(struct kap_str s, size_t i)
     return i;
 }
 
-static size_t value_end(struct kap_str s, size_t i)
+static size_t find_value_end(struct kap_str s, size_t i)
 {
     bool quoted = false;
     for (; i < s.n; i++) {
@@ -307,7 +307,7 @@ static size_t value_end(struct kap_str s, size_t i)
 }
 
 /* What a backslash may hide in a field key. */
-static bool hides(char c)
+static bool is_escapable_in_key(char c)
 {
     return c == ',' || c == '"' || c == ' ' || c == '=';
 }
@@ -316,7 +316,7 @@ static struct kap_str unescape_key(struct kap_str s, struct kap_buf *buf)
 {
     kap_buf_reset(buf);
     for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] == '\\' && i + 1 < s.n && hides(s.p[i + 1]))
+        if (s.p[i] == '\\' && i + 1 < s.n && is_escapable_in_key(s.p[i + 1]))
             i++;
         kap_buf_addc(buf, s.p[i]);
     }
@@ -334,26 +334,26 @@ static struct kap_str unescape_string(struct kap_str s, struct kap_buf *buf)
     return kap_buf_str(buf);
 }
 
-static struct kap_value to_unsigned(struct kap_line_batch *b, const struct kap_sym *key, struct kap_str digits)
+static struct kap_value convert_unsigned(struct kap_line_batch *b, const struct kap_sym *key, struct kap_str digits)
 {
     int64_t v = 0;
     bool capped = false;
     (void)kap_number_unsigned(digits, &v, &capped);
     if (capped)
-        b->capped = key;
+        b->clamped_field = key;
     return kap_value_i(v);
 }
 
-static struct kap_value to_value(struct kap_line_parser *lp, const struct kap_sym *key, struct kap_str s)
+static struct kap_value convert_value(struct kap_line_parser *lp, const struct kap_sym *key, struct kap_str s)
 {
     struct kap_value v = { .type = KAP_MISSING };
     if (s.p[0] == '"') {
         const struct kap_str inner = kap_strn(s.p + 1, s.n >= 2 ? s.n - 2 : 0);
-        return kap_value_s(kap_line_text(lp->out, unescape_string(inner, &lp->scratch)));
+        return kap_value_s(kap_line_copy_text(lp->out, unescape_string(inner, &lp->scratch)));
     }
-    if (numeric(s.p[0]) || s.p[0] == '-') {
+    if (is_digit_or_point(s.p[0]) || s.p[0] == '-') {
         if (s.p[s.n - 1] == 'u')
-            return to_unsigned(lp->out, key, kap_strn(s.p, s.n - 1));
+            return convert_unsigned(lp->out, key, kap_strn(s.p, s.n - 1));
         if (s.p[s.n - 1] == 'i') {
             v.type = KAP_INT;
             (void)kap_str_to_i64(kap_strn(s.p, s.n - 1), &v.i);
@@ -364,42 +364,42 @@ static struct kap_value to_value(struct kap_line_parser *lp, const struct kap_sy
         return v;
     }
     v.type = KAP_BOOL;
-    (void)is_bool(s, &v.b);
+    (void)parse_bool(s, &v.b);
     return v;
 }
 
 enum { FEW_FIELDS = 64 };
 
-static uint32_t *place_of(const struct kap_line_parser *lp, const struct kap_field *fields, const struct kap_sym *key)
+static uint32_t *find_slot(const struct kap_line_parser *lp, const struct kap_field *fields, const struct kap_sym *key)
 {
-    size_t i = ((uintptr_t)key >> 4) * 0x9e3779b97f4a7c15 >> 20 & (lp->nplaces - 1);
-    while (lp->places[i] && fields[lp->places[i] - 1].key != key)
-        i = (i + 1) & (lp->nplaces - 1);
-    return &lp->places[i];
+    size_t i = ((uintptr_t)key >> 4) * 0x9e3779b97f4a7c15 >> 20 & (lp->nfield_slots - 1);
+    while (lp->field_slots[i] && fields[lp->field_slots[i] - 1].key != key)
+        i = (i + 1) & (lp->nfield_slots - 1);
+    return &lp->field_slots[i];
 }
 
 /* Half of the places stay free. */
-static void note_places(struct kap_line_parser *lp, const struct kap_field *fields, size_t n)
+static void index_last_field(struct kap_line_parser *lp, const struct kap_field *fields, size_t n)
 {
-    if (n > FEW_FIELDS && n * 2 < lp->nplaces) {
-        *place_of(lp, fields, fields[n - 1].key) = (uint32_t)n;
+    if (n > FEW_FIELDS && n * 2 < lp->nfield_slots) {
+        *find_slot(lp, fields, fields[n - 1].key) = (uint32_t)n;
         return;
     }
-    if (n * 2 >= lp->nplaces) {
-        lp->nplaces = KAP_MAX(lp->nplaces * 2, (size_t)FEW_FIELDS * 8);
-        lp->places = kap_realloc(lp->places, lp->nplaces * sizeof *lp->places);
+    if (n * 2 >= lp->nfield_slots) {
+        lp->nfield_slots = KAP_MAX(lp->nfield_slots * 2, (size_t)FEW_FIELDS * 8);
+        lp->field_slots = kap_realloc(lp->field_slots, lp->nfield_slots * sizeof *lp->field_slots);
     }
-    memset(lp->places, 0, lp->nplaces * sizeof *lp->places);
+    memset(lp->field_slots, 0, lp->nfield_slots * sizeof *lp->field_slots);
     for (size_t i = 0; i < n; i++)
-        *place_of(lp, fields, fields[i].key) = (uint32_t)i + 1;
+        *find_slot(lp, fields, fields[i].key) = (uint32_t)i + 1;
 }
 
 static struct kap_field *find_field(const struct kap_line_parser *lp, struct kap_field *fields, size_t n,
                                     const struct kap_sym *key)
 {
     if (n >= FEW_FIELDS) {
-        const uint32_t place = *place_of(lp, fields, key);
-        return place ? &fields[place - 1] : NULL;
+        const uint32_t slot = *find_slot(lp, fields, key);
+        return slot ? &fields[slot - 1] : NULL;
     }
     for (size_t i = 0; i < n; i++)
         if (fields[i].key == key)
@@ -410,32 +410,32 @@ static struct kap_field *find_field(const struct kap_line_parser *lp, struct kap
 /* Sets a field; of equal keys the last value counts, at the place of the first. */
 static void set_field(struct kap_line_parser *lp, const struct kap_sym *key, struct kap_value v)
 {
-    struct kap_field *there = find_field(lp, lp->fields.v, lp->fields.n, key);
-    if (there) {
-        there->v = v;
+    struct kap_field *existing = find_field(lp, lp->fields.v, lp->fields.n, key);
+    if (existing) {
+        existing->v = v;
         return;
     }
     KAP_GROW(lp->fields.v, lp->fields.cap, lp->fields.n + 1);
     lp->fields.v[lp->fields.n++] = (struct kap_field){ key, v };
     if (lp->fields.n >= FEW_FIELDS)
-        note_places(lp, lp->fields.v, lp->fields.n);
+        index_last_field(lp, lp->fields.v, lp->fields.n);
 }
 
-static enum kap_status take_fields(struct kap_line_parser *lp, struct kap_str s, struct kap_error *err)
+static enum kap_status convert_fields(struct kap_line_parser *lp, struct kap_str s, struct kap_error *err)
 {
     lp->fields.n = 0;
     for (size_t i = 0; i < s.n;) {
-        const size_t eq = to_equals(s, i);
-        const size_t end = value_end(s, KAP_MIN(eq + 1, s.n));
+        const size_t eq = find_equals(s, i);
+        const size_t end = find_value_end(s, KAP_MIN(eq + 1, s.n));
         const struct kap_str key = kap_strn(s.p + i, eq - i);
         const struct kap_str val = eq + 1 < end ? kap_strn(s.p + eq + 1, end - eq - 1) : kap_strn("", 0);
         i = end + 1;
         if (key.n == 0 || val.n == 0)
             continue;
-        const struct kap_sym *y = kap_series_name(lp->cache, unescape_key(key, &lp->scratch));
+        const struct kap_sym *y = kap_series_intern_name(lp->cache, unescape_key(key, &lp->scratch));
         if (!y)
             return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
-        set_field(lp, y, to_value(lp, y, val));
+        set_field(lp, y, convert_value(lp, y, val));
     }
     return KAP_OK;
 }
@@ -443,18 +443,18 @@ static enum kap_status take_fields(struct kap_line_parser *lp, struct kap_str s,
 static enum kap_status check_key_lengths(struct kap_str fields, size_t nkey, struct kap_error *err)
 {
     for (size_t i = 0; i < fields.n;) {
-        const size_t eq = to_equals(fields, i);
+        const size_t eq = find_equals(fields, i);
         const size_t n = nkey + 4 + (eq - i);
         if (n > KAP_LINE_KEY_MAX)
             return kap_fail(err, KAP_EINVAL, "max key length exceeded: %zu > %d", n, KAP_LINE_KEY_MAX);
-        i = value_end(fields, KAP_MIN(eq + 1, fields.n)) + 1;
+        i = find_value_end(fields, KAP_MIN(eq + 1, fields.n)) + 1;
     }
     return KAP_OK;
 }
 
 /* ---- time ---- */
 
-enum kap_status kap_line_time(int64_t units, int64_t unit_ns, int64_t *ret_ns, struct kap_error *err)
+enum kap_status kap_line_convert_time(int64_t units, int64_t unit_ns, int64_t *ret_ns, struct kap_error *err)
 {
     int64_t ns;
     if (unit_ns == 0)
@@ -481,14 +481,14 @@ static enum kap_status parse_time(struct kap_line_parser *lp, struct kap_str s, 
     if (!kap_str_to_i64(digits, &units))
         return kap_fail(err, KAP_EINVAL, "strconv.ParseInt: parsing \"%.*s\": %s", KAP_STR_ARG(digits),
                         kap_str_is(digits, "-") ? "invalid syntax" : "value out of range");
-    KAP_TRY(kap_line_time(units, lp->opts->unit_ns, ret_ns, err));
+    KAP_TRY(kap_line_convert_time(units, lp->opts->unit_ns, ret_ns, err));
     for (; i < s.n; i++)
         if (s.p[i] != ' ')
             return kap_fail(err, KAP_EINVAL, "point is invalid");
     return KAP_OK;
 }
 
-enum kap_status kap_line_careful(struct kap_line_parser *lp, struct kap_str line, struct kap_error *err)
+enum kap_status kap_line_parse_slow(struct kap_line_parser *lp, struct kap_str line, struct kap_error *err)
 {
     size_t i = 0;
     KAP_TRY(scan_key(line, &i, err));
@@ -496,18 +496,18 @@ enum kap_status kap_line_careful(struct kap_line_parser *lp, struct kap_str line
     if (key.n > KAP_LINE_KEY_MAX)
         return kap_fail(err, KAP_EINVAL, "max key length exceeded: %zu > %d", key.n, KAP_LINE_KEY_MAX);
     struct kap_series *s = NULL;
-    KAP_TRY(kap_line_series(lp, key, &s, err));
+    KAP_TRY(kap_line_get_series(lp, key, &s, err));
     const size_t start = i = skip_space(line, i);
     KAP_TRY(scan_fields(line, &i, err));
     const struct kap_str fields = kap_strn(line.p + start, i - start);
     KAP_TRY(check_key_lengths(fields, key.n, err));
     int64_t time_ns = 0;
     KAP_TRY(parse_time(lp, line, i, &time_ns, err));
-    KAP_TRY(take_fields(lp, fields, err));
+    KAP_TRY(convert_fields(lp, fields, err));
     if (s->family->is_shuffled)
         kap_line_sort_fields(lp->fields.v, lp->fields.n);
     else
         kap_line_note_order(s->family, lp->fields.v, lp->fields.n);
-    kap_line_push_whole(lp, s, time_ns, lp->fields.v, lp->fields.n);
+    kap_line_push_own_shape(lp, s, time_ns, lp->fields.v, lp->fields.n);
     return KAP_OK;
 }

@@ -27,18 +27,18 @@ static struct kap_family *get_writable(const struct kap_family *family)
 
 void kap_line_note_order(const struct kap_family *family, const struct kap_field *fields, size_t n)
 {
-    uint32_t set = 0, order = 0;
+    uint32_t set_hash = 0, order_hash = 0;
     if (n < 2)
         return;
     for (size_t i = 0; i < n; i++) {
-        set += (uint32_t)fields[i].key->hash;
-        order += set;
+        set_hash += (uint32_t)fields[i].key->hash;
+        order_hash += set_hash;
     }
     struct kap_family *f = get_writable(family);
-    const uint64_t both = (uint64_t)set << 32 | order;
+    const uint64_t both = (uint64_t)set_hash << 32 | order_hash;
     for (size_t i = 0; i < KAP_COUNT(f->orders); i++) {
         const uint64_t seen = atomic_load_explicit(&f->orders[i], memory_order_relaxed);
-        if (seen >> 32 != set)
+        if (seen >> 32 != set_hash)
             continue;
         if (seen != both)
             f->is_shuffled = true;
@@ -60,7 +60,7 @@ void kap_line_sort_fields(struct kap_field *fields, size_t n)
 static inline union kap_cell make_cell(struct kap_line_batch *b, const struct kap_value *v)
 {
     if (v->type == KAP_STRING)
-        return (union kap_cell){ .s = kap_line_string(b, v->s) };
+        return (union kap_cell){ .s = kap_line_box_string(b, v->s) };
     return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
 }
 
@@ -84,7 +84,7 @@ static bool store_in_set(struct kap_line_batch *b, struct kap_field_set *set, co
 }
 
 /* Returns the shared copy of the shape, or the shape if another thread has taken the place. */
-static const struct kap_line_shape *share_shape(const struct kap_line_shape *shape, uint64_t hash, size_t place)
+static const struct kap_line_shape *share_shape(const struct kap_line_shape *shape, uint64_t hash, size_t index)
 {
     const size_t bytes = sizeof *shape + shape->n * sizeof *shape->fields;
     struct kap_field_set *set = kap_calloc(1, sizeof *set + bytes), *none = NULL;
@@ -96,7 +96,7 @@ static const struct kap_line_shape *share_shape(const struct kap_line_shape *sha
             slot = (slot + 1) % SLOTS;
         set->slots[slot] = (uint8_t)(i + 1);
     }
-    if (atomic_compare_exchange_strong(&get_writable(shape->family)->sets[place], &none, set))
+    if (atomic_compare_exchange_strong(&get_writable(shape->family)->sets[index], &none, set))
         return get_shape(set);
     kap_free(set);
     return shape;
@@ -109,8 +109,8 @@ const struct kap_line_shape *kap_line_store_sorted(struct kap_line_batch *b, con
     uint64_t hash = 0;
     for (uint32_t i = 0; i < n; i++)
         hash += fields[i].key->hash * fields[i].v.type;
-    size_t place = 0;
-    for (struct kap_field_set *set; place < KAP_COUNT(family->sets) && (set = family->sets[place]); place++)
+    size_t index = 0;
+    for (struct kap_field_set *set; index < KAP_COUNT(family->sets) && (set = family->sets[index]); index++)
         if (set->hash == hash && store_in_set(b, set, fields, n, ret))
             return get_shape(set);
     kap_line_sort_fields(fields, n);
@@ -122,5 +122,5 @@ const struct kap_line_shape *kap_line_store_sorted(struct kap_line_batch *b, con
         shape->fields[i] = (struct kap_field){ fields[i].key, { .type = fields[i].v.type } };
         ret[i] = make_cell(b, &fields[i].v);
     }
-    return place < KAP_COUNT(family->sets) ? share_shape(shape, hash, place) : shape;
+    return index < KAP_COUNT(family->sets) ? share_shape(shape, hash, index) : shape;
 }

@@ -25,9 +25,9 @@ static inline bool is_special(char c, unsigned place)
 /* Backslashes are kept, except where they would escape what follows them. */
 static void write_backslashes(struct kap_buf *b, struct kap_str run, struct kap_str rest, enum kap_line_place place)
 {
-    const bool escapes = rest.n == 0 ||
-                         (place == KAP_LINE_FIELD_KEY && rest.p[0] != '\n' && is_special(rest.p[0], place));
-    if (!escapes)
+    const bool would_escape = rest.n == 0 ||
+                              (place == KAP_LINE_FIELD_KEY && rest.p[0] != '\n' && is_special(rest.p[0], place));
+    if (!would_escape)
         kap_buf_add(b, run);
 }
 
@@ -130,17 +130,17 @@ static void write_value(struct kap_buf *b, const struct kap_value *v)
     }
 }
 
-static bool writable(const struct kap_value *v)
+static bool is_writable(const struct kap_value *v)
 {
     return v->type != KAP_MISSING && v->type != KAP_REGEX && !(v->type == KAP_FLOAT && !isfinite(v->f));
 }
 
 void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_ns)
 {
-    bool any = false;
-    for (uint32_t i = 0; i < p->nfields && !any; i++)
-        any = writable(&p->fields[i].v);
-    if (!any)
+    bool has_field = false;
+    for (uint32_t i = 0; i < p->nfields && !has_field; i++)
+        has_field = is_writable(&p->fields[i].v);
+    if (!has_field)
         return;
     kap_line_write_name(b, kap_sym_str(p->name), KAP_LINE_MEASUREMENT);
     for (uint32_t i = 0; i < p->tags->n; i++) {
@@ -150,12 +150,12 @@ void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_n
         write_key(b, ',', t->key, KAP_LINE_TAG);
         kap_line_write_name(b, t->val, KAP_LINE_TAG);
     }
-    char before = ' ';
+    char separator = ' ';
     for (uint32_t i = 0; i < p->nfields; i++) {
-        if (!writable(&p->fields[i].v))
+        if (!is_writable(&p->fields[i].v))
             continue;
-        write_key(b, before, p->fields[i].key, KAP_LINE_FIELD_KEY);
-        before = ',';
+        write_key(b, separator, p->fields[i].key, KAP_LINE_FIELD_KEY);
+        separator = ',';
         write_value(b, &p->fields[i].v);
     }
     kap_buf_addc(b, ' ');

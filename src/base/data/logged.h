@@ -54,8 +54,8 @@ struct kap_logged_family {
 
 struct kap_logged_series {
     uint32_t family;
-    struct kap_str key;       /* as in a line */
-    struct kap_series *found; /* in the cache; NULL: it was not looked up yet */
+    struct kap_str key;        /* as in a line */
+    struct kap_series *cached; /* in the cache; NULL: it was not looked up yet */
 };
 
 struct kap_logged_shape {
@@ -79,7 +79,7 @@ struct kap_logged_names { /* zeroed at first, except for the cache */
 bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block); /* false: it is damaged */
 void kap_logged_names_done(struct kap_logged_names *names);
 /* The series of a family with a source. NULL: the cache refuses it. */
-struct kap_series *kap_logged_series(struct kap_logged_names *names, size_t number);
+struct kap_series *kap_logged_get_series(struct kap_logged_names *names, size_t number);
 /* Replaces the points of the batch. The names hold their series, and the batch has no pin. False: the block is damaged, and
  * the batch is empty. */
 bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block, struct kap_line_batch *out);

@@ -58,7 +58,7 @@ static void get_shape(struct kap_logged_names *names, struct kap_reader *in)
         if (type != KAP_FLOAT && type != KAP_INT && type != KAP_BOOL && type != KAP_STRING)
             kap_reader_fail(in, "type");
         else
-            s.fields[k] = (struct kap_field){ kap_series_name(names->cache, name), { .type = type } };
+            s.fields[k] = (struct kap_field){ kap_series_intern_name(names->cache, name), { .type = type } };
     }
     KAP_GROW(names->shapes, names->shapes_cap, names->nshapes + 1);
     if (!in->bad)
@@ -94,25 +94,25 @@ void kap_logged_names_done(struct kap_logged_names *names)
     *names = (struct kap_logged_names){ .cache = names->cache };
 }
 
-struct kap_series *kap_logged_series(struct kap_logged_names *names, size_t number)
+struct kap_series *kap_logged_get_series(struct kap_logged_names *names, size_t number)
 {
     struct kap_logged_series *s = &names->series[number];
-    if (s->found)
-        return s->found;
+    if (s->cached)
+        return s->cached;
     const struct kap_source *source = names->families[s->family].source;
     const uint64_t hash = kap_series_hash(source, s->key);
     struct kap_error ignored;
     kap_series_lock(names->cache);
-    s->found = kap_series_find(names->cache, source, s->key, hash);
-    if (!s->found && kap_series_add(names->cache, source, s->key, hash, &s->found, &ignored) != KAP_OK)
-        s->found = NULL;
+    s->cached = kap_series_find(names->cache, source, s->key, hash);
+    if (!s->cached && kap_series_add(names->cache, source, s->key, hash, &s->cached, &ignored) != KAP_OK)
+        s->cached = NULL;
     kap_series_unlock(names->cache);
-    return s->found;
+    return s->cached;
 }
 
 /* --- points --- */
 
-struct reading {
+struct block_reader {
     struct kap_logged_names *names;
     struct kap_line_batch *out;
     struct kap_reader in;
@@ -138,39 +138,39 @@ static inline uint64_t get_float(struct kap_reader *in)
     return __builtin_bswap64(bytes);
 }
 
-static inline union kap_cell get_cell(struct reading *r, enum kap_type type, bool is_wanted)
+static inline union kap_cell get_cell(struct block_reader *r, enum kap_type type, bool is_wanted)
 {
     switch (type) {
     case KAP_FLOAT: return (union kap_cell){ .i = (int64_t)get_float(&r->in) };
     case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(&r->in, "value") != 0 };
     case KAP_STRING: {
         const struct kap_str s = kap_get_bytes(&r->in, "value");
-        return (union kap_cell){ .s = is_wanted ? kap_line_string(r->out, kap_line_text(r->out, s)) : NULL };
+        return (union kap_cell){ .s = is_wanted ? kap_line_box_string(r->out, kap_line_copy_text(r->out, s)) : NULL };
     }
     default: return (union kap_cell){ .i = kap_get_i64(&r->in, "value") };
     }
 }
 
 /* NULL: a name of it was refused. A point with too many fields for cells has a shape of its own, with its values. */
-static const struct kap_line_shape *shape_in_batch(struct reading *r)
+static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
 {
     struct kap_logged_shape *s = r->shape;
     if (s->batch == r->names->nbatches && s->n <= KAP_LINE_FIELDS)
         return s->copy;
     s->batch = r->names->nbatches;
     s->copy = kap_line_shape_new(r->out, s->n);
-    s->copy->whole = s->n > KAP_LINE_FIELDS;
+    s->copy->has_values = s->n > KAP_LINE_FIELDS;
     for (uint32_t k = 0; k < s->n; k++) {
         if (!s->fields[k].key)
             return s->copy = NULL;
         s->copy->fields[k] = s->fields[k];
-        if (s->copy->whole)
+        if (s->copy->has_values)
             kap_cell_get(s->fields[k].v.type, r->out->cells[r->out->ncells + k], &s->copy->fields[k].v);
     }
     return s->copy;
 }
 
-static void get_point(struct reading *r)
+static void get_point(struct block_reader *r)
 {
     struct kap_logged_names *names = r->names;
     struct kap_line_batch *b = r->out;
@@ -187,21 +187,21 @@ static void get_point(struct reading *r)
         return;
     }
     r->next_series = number + 1;
-    struct kap_series *s = names->families[r->shape->family].source ? kap_logged_series(names, number) : NULL;
+    struct kap_series *s = names->families[r->shape->family].source ? kap_logged_get_series(names, number) : NULL;
     KAP_GROW(b->cells, b->cap_cells, b->ncells + r->shape->n + 1); /* cells exist also for a point without fields */
     for (uint32_t k = 0; k < r->shape->n; k++)
         b->cells[b->ncells + k] = get_cell(r, r->shape->fields[k].v.type, s != NULL);
-    const struct kap_line_shape *shape = s ? shape_in_batch(r) : NULL;
+    const struct kap_line_shape *shape = s ? get_batch_shape(r) : NULL;
     if (!shape)
         return;
     KAP_GROW(b->points, b->cap, b->n + 1);
     b->points[b->n++] = (struct kap_line_point){ s, r->time_ns, shape, (uint32_t)b->ncells, s->id };
-    b->ncells += shape->whole ? 0 : shape->n;
+    b->ncells += shape->has_values ? 0 : shape->n;
 }
 
 bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block, struct kap_line_batch *out)
 {
-    struct reading r = { .names = names, .out = out, .in = { .in = block } };
+    struct block_reader r = { .names = names, .out = out, .in = { .in = block } };
     kap_line_batch_clear(out);
     names->nbatches++;
     for (size_t n = kap_get_count(&r.in, "spans"); n > 0; n--)

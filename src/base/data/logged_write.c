@@ -6,21 +6,21 @@
 
 /* Numbers things by a hash of 64 bits. Their addresses would not do, as series leave the cache and shapes end with
  * their batch. */
-struct numbers {
+struct numbering {
     uint64_t *hashes; /* by number */
     size_t n;
     uint32_t *slots; /* 1 + a number; 0: free */
     unsigned bits;
 };
 
-struct family {
+struct family_span {
     uint64_t block; /* the latest one with points of it */
     size_t span;    /* in that block */
 };
 
 struct kap_logged_writer {
-    struct numbers families, series, shapes;
-    struct family *of_family;
+    struct numbering families, series, shapes;
+    struct family_span *family_spans;
     struct kap_logged_span *spans;
     size_t families_cap, nspans, spans_cap;
     uint64_t nblocks;
@@ -30,21 +30,21 @@ struct kap_logged_writer {
 };
 
 struct run { /* neighbouring points with one family and shape */
-    const struct kap_family *of_family;
-    const struct kap_line_shape *of_shape;
+    const struct kap_family *family;
+    const struct kap_line_shape *shape;
     uint64_t family_hash;
-    uint32_t family, shape;
+    uint32_t family_number, shape_number;
     size_t span;
     bool has_strings;
     bool only_numbers; /* and their values are in cells */
     uint64_t floats;   /* then: a bit for each field that is a float */
 };
 
-enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 16, FETCH_FROM_SERIES = 8192, KNOWN_RUNS = 16 };
+enum { USUAL_AT_A_TIME = 256, PREFETCH_AHEAD = 16, PREFETCH_MIN_SERIES = 8192, CACHED_RUNS = 16 };
 
 /* Agents write their measurements in turn, so most runs are like an earlier one of the block. */
-struct known_runs {
-    struct run v[KNOWN_RUNS];
+struct run_cache {
+    struct run v[CACHED_RUNS];
     size_t n;
 };
 
@@ -56,46 +56,46 @@ static uint64_t mix(uint64_t hash, uint64_t v)
     return hash ^ hash >> 32;
 }
 
-static size_t home_of(const struct numbers *t, uint64_t hash)
+static size_t first_slot_index(const struct numbering *t, uint64_t hash)
 {
     return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits));
 }
 
 /* The slots of a million series do not fit into the processor's caches. */
-static void fetch_slot(const struct numbers *t, uint64_t hash)
+static void prefetch_slot(const struct numbering *t, uint64_t hash)
 {
     if (t->slots)
-        __builtin_prefetch(&t->slots[home_of(t, hash)], 1);
+        __builtin_prefetch(&t->slots[first_slot_index(t, hash)], 1);
 }
 
 /* `is_new`: no slot has this hash, so none is compared. */
-static uint32_t *slot_of(const struct numbers *t, uint64_t hash, bool is_new)
+static uint32_t *find_slot(const struct numbering *t, uint64_t hash, bool is_new)
 {
     const size_t mask = ((size_t)1 << t->bits) - 1;
-    size_t i = home_of(t, hash);
+    size_t i = first_slot_index(t, hash);
     while (t->slots[i] && (is_new || t->hashes[t->slots[i] - 1] != hash))
         i = (i + 1) & mask;
     return &t->slots[i];
 }
 
-static void numbers_grow(struct numbers *t)
+static void numbering_grow(struct numbering *t)
 {
     t->bits = t->bits ? t->bits + 1 : 6;
     t->hashes = kap_realloc(t->hashes, ((size_t)1 << (t->bits - 1)) * sizeof *t->hashes);
     kap_free(t->slots);
     t->slots = KAP_ARRAY(uint32_t, (size_t)1 << t->bits);
     for (size_t i = 0; i < t->n; i++) {
-        if (i + FETCH_AHEAD < t->n)
-            fetch_slot(t, t->hashes[i + FETCH_AHEAD]);
-        *slot_of(t, t->hashes[i], true) = (uint32_t)i + 1;
+        if (i + PREFETCH_AHEAD < t->n)
+            prefetch_slot(t, t->hashes[i + PREFETCH_AHEAD]);
+        *find_slot(t, t->hashes[i], true) = (uint32_t)i + 1;
     }
 }
 
-static uint32_t number_of(struct numbers *t, uint64_t hash, bool *ret_is_new)
+static uint32_t assign_number(struct numbering *t, uint64_t hash, bool *ret_is_new)
 {
     if (2 * t->n >= (size_t)1 << t->bits || !t->slots)
-        numbers_grow(t);
-    uint32_t *slot = slot_of(t, hash, false);
+        numbering_grow(t);
+    uint32_t *slot = find_slot(t, hash, false);
     *ret_is_new = *slot == 0;
     if (*ret_is_new) {
         t->hashes[t->n] = hash;
@@ -104,32 +104,32 @@ static uint32_t number_of(struct numbers *t, uint64_t hash, bool *ret_is_new)
     return *slot - 1;
 }
 
-static void numbers_done(struct numbers *t)
+static void numbering_done(struct numbering *t)
 {
     kap_free(t->hashes);
     kap_free(t->slots);
 }
 
-static void name_family(struct kap_logged_writer *w, const struct kap_family *f, struct run *run)
+static void register_family(struct kap_logged_writer *w, const struct kap_family *f, struct run *run)
 {
     bool is_new;
     run->family_hash = mix(mix(mix(0, f->source->db->hash), f->source->rp->hash), f->name->hash);
-    run->family = number_of(&w->families, run->family_hash, &is_new);
+    run->family_number = assign_number(&w->families, run->family_hash, &is_new);
     if (!is_new)
         return;
-    KAP_GROW(w->of_family, w->families_cap, w->families.n);
-    w->of_family[run->family] = (struct family){ 0 };
+    KAP_GROW(w->family_spans, w->families_cap, w->families.n);
+    w->family_spans[run->family_number] = (struct family_span){ 0 };
     kap_buf_addc(&w->names, 'f');
     kap_add_str(&w->names, kap_sym_str(f->source->db));
     kap_add_str(&w->names, kap_sym_str(f->source->rp));
     kap_add_str(&w->names, kap_sym_str(f->name));
 }
 
-static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape *shape, struct run *run)
+static void register_shape(struct kap_logged_writer *w, const struct kap_line_shape *shape, struct run *run)
 {
     bool is_new;
     uint64_t hash = run->family_hash;
-    run->only_numbers = !shape->whole;
+    run->only_numbers = !shape->has_values;
     for (uint32_t k = 0; k < shape->n; k++) {
         const enum kap_type type = shape->fields[k].v.type;
         hash = mix(hash, shape->fields[k].key->hash + type);
@@ -137,11 +137,11 @@ static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape 
         run->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
         run->floats |= type == KAP_FLOAT && run->only_numbers ? UINT64_C(1) << k : 0;
     }
-    run->shape = number_of(&w->shapes, hash, &is_new);
+    run->shape_number = assign_number(&w->shapes, hash, &is_new);
     if (!is_new)
         return;
     kap_buf_addc(&w->names, 't');
-    kap_add_u64(&w->names, run->family);
+    kap_add_u64(&w->names, run->family_number);
     kap_add_u64(&w->names, shape->n);
     for (uint32_t k = 0; k < shape->n; k++) {
         kap_add_str(&w->names, kap_sym_str(shape->fields[k].key));
@@ -150,11 +150,11 @@ static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape 
 }
 
 /* Returns the head of a point that is not of the series after the previous one's. */
-static __attribute__((noinline)) uint64_t name_series(struct kap_logged_writer *w, const struct kap_series *s,
-                                                      uint64_t hash, uint32_t family)
+static __attribute__((noinline)) uint64_t register_series(struct kap_logged_writer *w, const struct kap_series *s,
+                                                          uint64_t hash, uint32_t family)
 {
     bool is_new;
-    const size_t number = number_of(&w->series, hash, &is_new), next = w->next_series;
+    const size_t number = assign_number(&w->series, hash, &is_new), next = w->next_series;
     if (is_new) {
         kap_buf_addc(&w->names, 's');
         kap_add_u64(&w->names, family);
@@ -194,18 +194,18 @@ static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
 static inline char *put_values(char *to, const struct kap_line_batch *b, const struct kap_line_point *p)
 {
     const struct kap_field *fields = p->shape->fields;
-    const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
+    const union kap_cell *cells = p->shape->has_values || !b->cells ? NULL : b->cells + p->first_cell;
     for (uint32_t k = 0, n = p->shape->n; k < n; k++)
         to = put_cell(to, fields[k].v.type, cells ? cells[k] : kap_line_cell(b, p, k));
     return to;
 }
 
-static size_t span_of(struct kap_logged_writer *w, uint32_t family)
+static size_t get_span_index(struct kap_logged_writer *w, uint32_t family)
 {
-    struct family *f = &w->of_family[family];
+    struct family_span *f = &w->family_spans[family];
     if (f->block != w->nblocks) {
         KAP_GROW(w->spans, w->spans_cap, w->nspans + 1);
-        *f = (struct family){ w->nblocks, w->nspans++ };
+        *f = (struct family_span){ w->nblocks, w->nspans++ };
         w->spans[f->span] = (struct kap_logged_span){ family, 0, INT64_MAX, INT64_MIN };
     }
     return f->span;
@@ -213,33 +213,33 @@ static size_t span_of(struct kap_logged_writer *w, uint32_t family)
 
 static inline bool is_in_run(const struct kap_line_point *p, const struct run *run)
 {
-    return p->shape == run->of_shape && p->series->family == run->of_family;
+    return p->shape == run->shape && p->series->family == run->family;
 }
 
-static __attribute__((noinline)) void name_run(struct kap_logged_writer *w, const struct kap_line_point *p,
+static __attribute__((noinline)) void init_run(struct kap_logged_writer *w, const struct kap_line_point *p,
                                                struct run *ret)
 {
-    *ret = (struct run){ .of_family = p->series->family, .of_shape = p->shape };
-    name_family(w, ret->of_family, ret);
-    name_shape(w, p->shape, ret);
-    ret->span = span_of(w, ret->family);
+    *ret = (struct run){ .family = p->series->family, .shape = p->shape };
+    register_family(w, ret->family, ret);
+    register_shape(w, p->shape, ret);
+    ret->span = get_span_index(w, ret->family_number);
 }
 
-static const struct run *run_of(struct kap_logged_writer *w, struct known_runs *known, const struct kap_line_point *p)
+static const struct run *get_run(struct kap_logged_writer *w, struct run_cache *cache, const struct kap_line_point *p)
 {
-    for (const struct run *run = known->v; run < known->v + known->n; run++)
+    for (const struct run *run = cache->v; run < cache->v + cache->n; run++)
         if (is_in_run(p, run))
             return run;
-    known->n %= KNOWN_RUNS;
-    name_run(w, p, &known->v[known->n]);
-    return &known->v[known->n++];
+    cache->n %= CACHED_RUNS;
+    init_run(w, p, &cache->v[cache->n]);
+    return &cache->v[cache->n++];
 }
 
 /* `before`: a guess of its distance from its tags. */
-static inline void fetch_series(const struct kap_series *s, uint32_t before)
+static inline void prefetch_series(const struct kap_series *s, uint32_t tags_offset)
 {
     __builtin_prefetch(s);
-    __builtin_prefetch((const void *)((uintptr_t)s - before + offsetof(struct kap_tags, hash)));
+    __builtin_prefetch((const void *)((uintptr_t)s - tags_offset + offsetof(struct kap_tags, hash)));
 }
 
 /* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape.
@@ -248,23 +248,23 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
                                                          size_t i, const struct run *run)
 {
     const struct kap_line_point *const first = b->points + i, *p = first; /* copies, to be kept in registers */
-    const struct kap_line_shape *shape = run->of_shape;
-    const struct kap_family *family = run->of_family;
+    const struct kap_line_shape *shape = run->shape;
+    const struct kap_family *family = run->family;
     const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
     const uint64_t *hashes = w->series.hashes + w->next_series, family_hash = run->family_hash, floats = run->floats;
     const union kap_cell *cells = b->cells;
     const int64_t time_ns = w->time_ns;
     const uint32_t nfields = shape->n;
-    const struct kap_line_point *const last_to_fetch = w->series.n < FETCH_FROM_SERIES
+    const struct kap_line_point *const last_to_fetch = w->series.n < PREFETCH_MIN_SERIES
                                                            ? b->points
-                                                           : b->points + b->n - KAP_MIN(b->n, (size_t)FETCH_AHEAD);
+                                                           : b->points + b->n - KAP_MIN(b->n, (size_t)PREFETCH_AHEAD);
     char *to = kap_buf_reserve(&w->points, most * (1 + (size_t)nfields * KAP_U64_BYTES));
     for (; p < first + most && p->shape == shape && p->time_ns == time_ns && p->series->family == family &&
            *hashes == family_hash + kap_series_tags(p->series)->hash;
          p++, hashes++) {
-        const union kap_cell *values = cells + p->first, *const end = values + nfields;
+        const union kap_cell *values = cells + p->first_cell, *const end = values + nfields;
         if (p < last_to_fetch)
-            fetch_series(p[FETCH_AHEAD].series, p->series->before);
+            prefetch_series(p[PREFETCH_AHEAD].series, p->series->tags_offset);
         *to++ = 0;
         for (uint64_t left = floats; values < end; values++, left >>= 1)
             to = left & 1 ? put_float(to, (uint64_t)values->i) : kap_put_i64(to, values->i);
@@ -275,8 +275,8 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
 }
 
 /* Returns the head of the i-th point, without its flags. */
-static inline uint64_t series_head(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
-                                   const struct run *run)
+static inline uint64_t make_series_head(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                                        const struct run *run)
 {
     const struct kap_line_point *p = &b->points[i];
     const uint64_t hash = run->family_hash + kap_series_tags(p->series)->hash;
@@ -284,26 +284,26 @@ static inline uint64_t series_head(struct kap_logged_writer *w, const struct kap
         w->next_series++;
         return 0;
     }
-    if (i + FETCH_AHEAD < b->n)
-        fetch_slot(&w->series, run->family_hash + kap_series_tags(p[FETCH_AHEAD].series)->hash);
-    return name_series(w, p->series, hash, run->family);
+    if (i + PREFETCH_AHEAD < b->n)
+        prefetch_slot(&w->series, run->family_hash + kap_series_tags(p[PREFETCH_AHEAD].series)->hash);
+    return register_series(w, p->series, hash, run->family_number);
 }
 
 static inline void put_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
                              const struct kap_line_point *p, const struct run *run, uint64_t head)
 {
-    const size_t room = ((size_t)p->shape->n + 3) * KAP_U64_BYTES +
-                        (run->has_strings ? kap_line_string_bytes(b, p) : 0);
-    const uint64_t later_ns = (uint64_t)p->time_ns - (uint64_t)w->time_ns;
+    const size_t max_bytes = ((size_t)p->shape->n + 3) * KAP_U64_BYTES +
+                             (run->has_strings ? kap_line_string_bytes(b, p) : 0);
+    const uint64_t delta_ns = (uint64_t)p->time_ns - (uint64_t)w->time_ns;
     struct kap_logged_span *span = &w->spans[run->span];
     span->oldest_ns = KAP_MIN(span->oldest_ns, p->time_ns);
     span->newest_ns = KAP_MAX(span->newest_ns, p->time_ns);
     w->time_ns = p->time_ns;
-    char *to = kap_put_u64(kap_buf_reserve(&w->points, room), head | (later_ns ? KAP_LOGGED_TIME : 0));
+    char *to = kap_put_u64(kap_buf_reserve(&w->points, max_bytes), head | (delta_ns ? KAP_LOGGED_TIME : 0));
     if (head & KAP_LOGGED_SHAPE)
-        to = kap_put_u64(to, run->shape);
-    if (later_ns)
-        to = kap_put_i64(to, (int64_t)later_ns);
+        to = kap_put_u64(to, run->shape_number);
+    if (delta_ns)
+        to = kap_put_i64(to, (int64_t)delta_ns);
     w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
 }
 
@@ -313,7 +313,7 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
     const size_t first = i;
     do {
         const struct kap_line_point *p = &b->points[i];
-        put_point(w, b, p, run, series_head(w, b, i, run) | (i == first ? KAP_LOGGED_SHAPE : 0));
+        put_point(w, b, p, run, make_series_head(w, b, i, run) | (i == first ? KAP_LOGGED_SHAPE : 0));
         if (++i < b->n && p[1].shape == p->shape && p[1].time_ns == p->time_ns && run->only_numbers)
             i += put_usual_points(w, b, i, run);
     } while (i < b->n && is_in_run(&b->points[i], run));
@@ -337,10 +337,10 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     w->nblocks++;
     w->nspans = w->next_series = 0;
     w->time_ns = 0;
-    struct known_runs known; /* It is not zeroed, as a block may have only one point. */
-    known.n = 0;
+    struct run_cache cache; /* It is not zeroed, as a block may have only one point. */
+    cache.n = 0;
     for (size_t i = 0; i < b->n;)
-        i = put_run(w, b, i, run_of(w, &known, &b->points[i]));
+        i = put_run(w, b, i, get_run(w, &cache, &b->points[i]));
     kap_add_u64(&w->span_bytes, w->nspans);
     for (size_t i = 0; i < w->nspans; i++)
         kap_logged_put_span(&w->span_bytes, &w->spans[i]);
@@ -358,10 +358,10 @@ void kap_logged_writer_free(struct kap_logged_writer *w)
 {
     if (!w)
         return;
-    numbers_done(&w->families);
-    numbers_done(&w->series);
-    numbers_done(&w->shapes);
-    kap_free(w->of_family);
+    numbering_done(&w->families);
+    numbering_done(&w->series);
+    numbering_done(&w->shapes);
+    kap_free(w->family_spans);
     kap_free(w->spans);
     kap_buf_done(&w->names);
     kap_buf_done(&w->span_bytes);

@@ -63,7 +63,7 @@ uint32_t kap_msgpack_array(struct kap_msgpack_reader *r)
 }
 
 /* Length of a text or byte string whose first byte is `tag`; SIZE_MAX if it is none. */
-static size_t raw_length(struct kap_msgpack_reader *r, uint8_t tag)
+static size_t take_raw_length(struct kap_msgpack_reader *r, uint8_t tag)
 {
     if ((tag & 0xe0) == 0xa0)
         return tag & 0x1f;
@@ -83,7 +83,7 @@ struct kap_str kap_msgpack_raw(struct kap_msgpack_reader *r)
     const uint8_t *tag = take(r, 1);
     if (!tag || *tag == 0xc0)
         return (struct kap_str){ NULL, 0 };
-    const size_t n = raw_length(r, *tag);
+    const size_t n = take_raw_length(r, *tag);
     if (n == SIZE_MAX) {
         fail(r, KAP_MSGPACK_BAD);
         return (struct kap_str){ NULL, 0 };
@@ -217,7 +217,7 @@ static uint64_t skip_head(struct kap_msgpack_reader *r)
         take(r, fixext[tag - 0xd4]);
         return 0;
     }
-    const size_t n = raw_length(r, tag);
+    const size_t n = take_raw_length(r, tag);
     if (n == SIZE_MAX)
         fail(r, KAP_MSGPACK_BAD);
     else
@@ -283,7 +283,7 @@ static void get_field(struct kap_msgpack_reader *r, const struct kap_msgpack_fie
     }
 }
 
-static const struct kap_msgpack_field *field_named(const struct kap_msgpack_struct *desc, struct kap_str name)
+static const struct kap_msgpack_field *find_field_by_name(const struct kap_msgpack_struct *desc, struct kap_str name)
 {
     for (size_t i = 0; i < desc->n; i++)
         if (kap_str_is(name, desc->fields[i].name))
@@ -291,7 +291,7 @@ static const struct kap_msgpack_field *field_named(const struct kap_msgpack_stru
     return NULL;
 }
 
-static const struct kap_msgpack_field *field_at(const struct kap_msgpack_struct *desc, uint32_t order)
+static const struct kap_msgpack_field *find_field_by_order(const struct kap_msgpack_struct *desc, uint32_t order)
 {
     for (size_t i = 0; i < desc->n; i++)
         if (desc->fields[i].order == order)
@@ -312,7 +312,8 @@ void kap_msgpack_get(struct kap_msgpack_reader *r, const struct kap_msgpack_stru
     const bool list = (tag & 0xf0) == 0x90 || tag == 0xdc || tag == 0xdd;
     const uint32_t n = list ? kap_msgpack_array(r) : kap_msgpack_map(r);
     for (uint32_t i = 0; i < n && r->state == KAP_MSGPACK_OK; i++) {
-        const struct kap_msgpack_field *f = list ? field_at(desc, i) : field_named(desc, kap_msgpack_raw(r));
+        const struct kap_msgpack_field *f = list ? find_field_by_order(desc, i)
+                                                 : find_field_by_name(desc, kap_msgpack_raw(r));
         if (f)
             get_field(r, f, out);
         else
@@ -406,7 +407,7 @@ void kap_msgpack_put_nil(struct kap_buf *b)
     kap_buf_addc(b, (char)0xc0);
 }
 
-static uint64_t field_uint(const struct kap_msgpack_field *f, const char *in)
+static uint64_t get_field_number(const struct kap_msgpack_field *f, const char *in)
 {
     const void *const at = in + f->offset;
     switch (f->type) {
@@ -428,12 +429,12 @@ static void put_field(struct kap_buf *b, const struct kap_msgpack_field *f, cons
 {
     const struct kap_str *const s = (const void *)(in + f->offset);
     switch (f->type) {
-    case KAP_MSGPACK_BOOL: kap_msgpack_put_bool(b, field_uint(f, in) != 0); break;
+    case KAP_MSGPACK_BOOL: kap_msgpack_put_bool(b, get_field_number(f, in) != 0); break;
     case KAP_MSGPACK_U8:
     case KAP_MSGPACK_U16:
     case KAP_MSGPACK_U32:
-    case KAP_MSGPACK_U64: kap_msgpack_put_uint(b, field_uint(f, in)); break;
-    case KAP_MSGPACK_I64: put_int(b, (int64_t)field_uint(f, in)); break;
+    case KAP_MSGPACK_U64: kap_msgpack_put_uint(b, get_field_number(f, in)); break;
+    case KAP_MSGPACK_I64: put_int(b, (int64_t)get_field_number(f, in)); break;
     case KAP_MSGPACK_TEXT: kap_msgpack_put_raw(b, *s); break;
     case KAP_MSGPACK_BYTES:
         if (s->p)
@@ -462,11 +463,11 @@ void kap_msgpack_put(struct kap_buf *b, const struct kap_msgpack_struct *desc, c
 {
     size_t n = 0;
     for (size_t i = 0; i < desc->n; i++)
-        n += !desc->fields[i].omit_empty || field_uint(&desc->fields[i], in) != 0;
+        n += !desc->fields[i].omit_empty || get_field_number(&desc->fields[i], in) != 0;
     kap_msgpack_put_map(b, n);
     for (size_t i = 0; i < desc->n; i++) {
         const struct kap_msgpack_field *const f = &desc->fields[i];
-        if (f->omit_empty && field_uint(f, in) == 0)
+        if (f->omit_empty && get_field_number(f, in) == 0)
             continue;
         kap_msgpack_put_cstr(b, f->name);
         put_field(b, f, in);

@@ -7,15 +7,15 @@
 #include "base/data/line_private.h"
 
 enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2, NEXT_SERIES = 1 << SERIES_SHIFT };
-enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 64 /* points */ };
+enum { USUAL_AT_A_TIME = 256, PREFETCH_POINTS = 64 /* points */ };
 
 /* The number in the head of a point whose series is known, and the reverse. `next`: the index after the previous point's. */
-static uint64_t number_of_series(size_t index, size_t next)
+static uint64_t encode_series_index(size_t index, size_t next)
 {
     return 1 + (index >= next ? 2 * (index - next) : 2 * (next - index) - 1);
 }
 
-static uint64_t index_of_series(uint64_t number, size_t next)
+static uint64_t decode_series_index(uint64_t number, size_t next)
 {
     return number % 2 ? next + (number - 1) / 2 : next - number / 2;
 }
@@ -23,14 +23,14 @@ static uint64_t index_of_series(uint64_t number, size_t next)
 /* ---- writing ---- */
 
 /* The series or shapes that were written, in their order. */
-struct written {
+struct item_table {
     const void **v;
     size_t n;
     uint32_t *slots; /* 1 + an index of `v`, by the hash of the pointer; 0: free */
     unsigned bits;
 };
 
-static uint32_t *slot_of(const struct written *w, const void *item)
+static uint32_t *find_slot(const struct item_table *w, const void *item)
 {
     const size_t mask = ((size_t)1 << w->bits) - 1;
     size_t i = (size_t)((uint64_t)(uintptr_t)item * UINT64_C(0x9e3779b97f4a7c15) >> (64 - w->bits));
@@ -39,22 +39,22 @@ static uint32_t *slot_of(const struct written *w, const void *item)
     return &w->slots[i];
 }
 
-static void written_grow(struct written *w)
+static void item_table_grow(struct item_table *w)
 {
     w->bits = w->bits ? w->bits + 2 : 6;
     w->v = kap_realloc((void *)w->v, ((size_t)1 << (w->bits - 1)) * sizeof *w->v);
     kap_free(w->slots);
     w->slots = KAP_ARRAY(uint32_t, (size_t)1 << w->bits);
     for (size_t i = 0; i < w->n; i++)
-        *slot_of(w, w->v[i]) = (uint32_t)i + 1;
+        *find_slot(w, w->v[i]) = (uint32_t)i + 1;
 }
 
 /* Returns the index of the item. *ret_is_new: it was added. */
-static size_t written_index(struct written *w, const void *item, bool *ret_is_new)
+static size_t item_table_intern(struct item_table *w, const void *item, bool *ret_is_new)
 {
     if (2 * w->n >= (size_t)1 << w->bits || !w->slots)
-        written_grow(w);
-    uint32_t *slot = slot_of(w, item);
+        item_table_grow(w);
+    uint32_t *slot = find_slot(w, item);
     *ret_is_new = *slot == 0;
     if (*ret_is_new) {
         w->v[w->n] = item;
@@ -63,14 +63,14 @@ static size_t written_index(struct written *w, const void *item, bool *ret_is_ne
     return *slot - 1;
 }
 
-static void written_done(struct written *w)
+static void item_table_done(struct item_table *w)
 {
     kap_free((void *)w->v);
     kap_free(w->slots);
 }
 
 struct writer {
-    struct written series, shapes;
+    struct item_table series, shapes;
     size_t earlier_shapes; /* of other batches in the same body */
     size_t next_series;    /* the index after that of the previous point */
     const struct kap_line_shape *shape;
@@ -94,8 +94,8 @@ static char *put_head(struct writer *w, char *to, const struct kap_series *s, un
 {
     bool is_new = false;
     const bool is_next = w->next_series < w->series.n && w->series.v[w->next_series] == s;
-    const size_t index = is_next ? w->next_series : written_index(&w->series, s, &is_new);
-    to = kap_put_u64(to, (is_new ? 0 : number_of_series(index, w->next_series)) << SERIES_SHIFT | flags);
+    const size_t index = is_next ? w->next_series : item_table_intern(&w->series, s, &is_new);
+    to = kap_put_u64(to, (is_new ? 0 : encode_series_index(index, w->next_series)) << SERIES_SHIFT | flags);
     w->next_series = index + 1;
     return is_new ? kap_put_str(to, kap_strn(s->key, s->nkey)) : to;
 }
@@ -103,7 +103,7 @@ static char *put_head(struct writer *w, char *to, const struct kap_series *s, un
 static char *put_shape(struct writer *w, char *to, const struct kap_line_shape *shape)
 {
     bool is_new;
-    const size_t index = written_index(&w->shapes, shape, &is_new);
+    const size_t index = item_table_intern(&w->shapes, shape, &is_new);
     to = kap_put_u64(to, is_new ? 0 : 1 + w->earlier_shapes + index);
     if (!is_new)
         return to;
@@ -128,7 +128,7 @@ static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
 static char *put_values(char *to, const struct kap_line_batch *b, const struct kap_line_point *p)
 {
     const struct kap_field *fields = p->shape->fields;
-    const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
+    const union kap_cell *cells = p->shape->has_values || !b->cells ? NULL : b->cells + p->first_cell;
     for (uint32_t k = 0, n = p->shape->n; k < n; k++)
         to = put_cell(to, fields[k].v.type, cells ? cells[k] : kap_line_cell(b, p, k));
     return to;
@@ -140,7 +140,7 @@ static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b,
 {
     const struct kap_line_shape *shape = w->shape;
     const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
-    if (most == 0 || w->has_strings || shape->whole || b->points[i].shape != shape)
+    if (most == 0 || w->has_strings || shape->has_values || b->points[i].shape != shape)
         return 0;
     const uint32_t nfields = shape->n;
     char *to = kap_buf_reserve(out, most * (1 + (size_t)nfields * KAP_U64_BYTES));
@@ -152,7 +152,7 @@ static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b,
     const int64_t time_ns = w->time_ns;
     size_t n = 0;
     for (; n < most && p[n].series == series[n] && p[n].shape == shape && p[n].time_ns == time_ns; n++) {
-        const union kap_cell *values = cells + p[n].first;
+        const union kap_cell *values = cells + p[n].first_cell;
         *to++ = NEXT_SERIES;
         for (uint32_t k = 0; k < nfields; k++)
             to = put_cell(to, shape->fields[k].v.type, values[k]);
@@ -187,8 +187,8 @@ void kap_packed_append(struct kap_packed_body *body, const struct kap_line_batch
         i += put_usual_points(&w, b, i + 1, out);
     }
     *body = (struct kap_packed_body){ w.earlier_shapes + w.shapes.n, w.time_ns };
-    written_done(&w.series);
-    written_done(&w.shapes);
+    item_table_done(&w.series);
+    item_table_done(&w.shapes);
 }
 
 void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
@@ -198,7 +198,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 
 /* ---- reading ---- */
 
-struct read_shape {
+struct decoded_shape {
     struct kap_line_shape *shape;
     uint64_t floats; /* a bit for each of the first 64 fields that is a float */
     bool is_used, only_numbers;
@@ -210,7 +210,7 @@ struct reader {
     struct kap_reader in;
     struct kap_series **series; /* NULL: it was refused */
     size_t nseries, series_cap, next_series;
-    struct read_shape *shapes;
+    struct decoded_shape *shapes;
     size_t nshapes, shapes_cap, shape;
     int64_t time_ns;
 };
@@ -219,13 +219,13 @@ static struct kap_series *find_series(struct kap_line_parser *lp, struct kap_str
 {
     struct kap_series *s = lp->next;
     struct kap_error why;
-    if (s && s->family->source == lp->source && s->nkey == key.n && kap_line_is(key, s->key)) {
-        kap_line_go_on(lp, s);
+    if (s && s->family->source == lp->source && s->nkey == key.n && kap_line_bytes_equal(key, s->key)) {
+        kap_line_advance_series(lp, s);
         return s;
     }
-    if (kap_line_series(lp, key, &s, &why) == KAP_OK)
+    if (kap_line_get_series(lp, key, &s, &why) == KAP_OK)
         return s;
-    kap_line_failed(lp, key, &why);
+    kap_line_reject(lp, key, &why);
     return NULL;
 }
 
@@ -241,7 +241,7 @@ static struct kap_series *get_series(struct reader *r, uint64_t number)
         r->next_series = r->nseries + 1;
         return r->series[r->nseries++] = find_series(r->lp, key);
     }
-    const uint64_t index = index_of_series(number, r->next_series);
+    const uint64_t index = decode_series_index(number, r->next_series);
     if (index >= r->nseries) {
         kap_reader_fail(&r->in, "series");
         return NULL;
@@ -250,10 +250,10 @@ static struct kap_series *get_series(struct reader *r, uint64_t number)
     return r->series[index];
 }
 
-static struct read_shape get_new_shape(struct reader *r)
+static struct decoded_shape get_new_shape(struct reader *r)
 {
     const size_t n = kap_get_count(&r->in, "fields");
-    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = n > 0 };
+    struct decoded_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = n > 0 };
     for (size_t k = 0; k < n && !r->in.bad; k++) {
         const struct kap_str name = kap_get_bytes(&r->in, "field");
         const enum kap_type type = (enum kap_type)kap_get_byte(&r->in, "type");
@@ -261,12 +261,12 @@ static struct read_shape get_new_shape(struct reader *r)
             kap_reader_fail(&r->in, "type");
         new.only_numbers &= type == KAP_FLOAT || type == KAP_INT;
         new.floats |= type == KAP_FLOAT &&k < 64 ? UINT64_C(1) << k : 0;
-        const struct kap_sym *key = r->in.bad ? NULL : kap_series_name(r->lp->cache, name);
+        const struct kap_sym *key = r->in.bad ? NULL : kap_series_intern_name(r->lp->cache, name);
         new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
         if (!key && !r->in.bad && !new.is_refused) {
             struct kap_error why;
             (void)kap_fail(&why, KAP_ELIMIT, "too many distinct names");
-            kap_line_failed(r->lp, name, &why);
+            kap_line_reject(r->lp, name, &why);
             new.is_refused = true;
         }
     }
@@ -293,14 +293,14 @@ static inline union kap_cell get_cell(struct reader *r, enum kap_type type)
     switch (type) {
     case KAP_FLOAT: return (union kap_cell){ .f = kap_get_f64(&r->in, "value") };
     case KAP_STRING:
-        return (union kap_cell){ .s = kap_line_string(b, kap_line_text(b, kap_get_bytes(&r->in, "value"))) };
+        return (union kap_cell){ .s = kap_line_box_string(b, kap_line_copy_text(b, kap_get_bytes(&r->in, "value"))) };
     case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(&r->in, "value") != 0 };
     default: return (union kap_cell){ .i = kap_get_i64(&r->in, "value") };
     }
 }
 
 /* A point with too many fields for cells. Its values are behind the cells of the batch. */
-static void push_whole(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
+static void push_wide_point(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
 {
     struct kap_line_parser *lp = r->lp;
     KAP_GROW(lp->fields.v, lp->fields.cap, shape->n);
@@ -308,7 +308,7 @@ static void push_whole(struct reader *r, struct kap_series *s, const struct kap_
         lp->fields.v[k].key = shape->fields[k].key;
         kap_cell_get(shape->fields[k].v.type, lp->out->cells[lp->out->ncells + k], &lp->fields.v[k].v);
     }
-    kap_line_push_whole(lp, s, r->time_ns, lp->fields.v, shape->n);
+    kap_line_push_own_shape(lp, s, r->time_ns, lp->fields.v, shape->n);
 }
 
 static void get_point(struct reader *r)
@@ -324,7 +324,7 @@ static void get_point(struct reader *r)
         kap_reader_fail(&r->in, "shape");
         return;
     }
-    struct read_shape *read = &r->shapes[r->shape];
+    struct decoded_shape *read = &r->shapes[r->shape];
     struct kap_line_shape *shape = read->shape;
     KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1); /* cells exist also for a point without fields */
     for (uint32_t k = 0; k < shape->n; k++)
@@ -332,7 +332,7 @@ static void get_point(struct reader *r)
     if (!s || read->is_refused)
         return;
     if (shape->n > KAP_LINE_FIELDS) {
-        push_whole(r, s, shape);
+        push_wide_point(r, s, shape);
         return;
     }
     shape->family = !read->is_used || shape->family == s->family ? s->family : NULL;
@@ -365,7 +365,7 @@ static inline const char *get_numbers(const char *from, uint64_t floats, union k
  * numbers. Stops at the first other one. */
 static __attribute__((noinline)) void get_usual_points(struct reader *r)
 {
-    const struct read_shape *read = &r->shapes[r->shape];
+    const struct decoded_shape *read = &r->shapes[r->shape];
     const struct kap_line_shape *shape = read->shape;
     struct kap_line_batch *b = r->lp->out;
     const char *from = r->in.in.p;
@@ -388,9 +388,9 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
         const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
         if (!next)
             break;
-        kap_prefetch_for_write(p + FETCH_AHEAD); /* a worker had it last */
-        kap_prefetch_for_write(cells + (size_t)2 * FETCH_AHEAD);
-        kap_prefetch(from + (size_t)8 * FETCH_AHEAD);
+        kap_prefetch_for_write(p + PREFETCH_POINTS); /* a worker had it last */
+        kap_prefetch_for_write(cells + (size_t)2 * PREFETCH_POINTS);
+        kap_prefetch(from + (size_t)8 * PREFETCH_POINTS);
         *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };
         from = next;
         cells += nfields;
@@ -414,7 +414,7 @@ enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_c
         if (!r.in.bad)
             get_usual_points(&r);
     }
-    const enum kap_status st = kap_line_done(lp);
+    const enum kap_status st = kap_line_finish(lp);
     kap_free((void *)r.series);
     kap_free(r.shapes);
     if (!r.in.bad)

@@ -39,31 +39,31 @@ static void fill_copy(struct kap_point *c, const struct kap_point *p)
     }
 }
 
-static void hold(const struct kap_point *p)
+static void ref_tags_and_group(const struct kap_point *p)
 {
     kap_tags_ref(p->tags);
     if (p->group)
         kap_group_ref(p->group);
 }
 
-static void let_go(struct kap_groups *gs, const struct kap_tags *tags, struct kap_group *group)
+static void unref_tags_and_group(struct kap_groups *gs, const struct kap_tags *tags, struct kap_group *group)
 {
     kap_tags_unref(tags);
     if (group)
         kap_group_unref(gs, group);
 }
 
-static struct kap_point *copy(const struct kap_point *p, size_t bytes)
+static struct kap_point *new_copy(const struct kap_point *p, size_t bytes)
 {
     struct kap_point *c = (struct kap_point *)kap_alloc(bytes);
     fill_copy(c, p);
-    hold(c);
+    ref_tags_and_group(c);
     return c;
 }
 
 struct kap_point *kap_point_copy(const struct kap_point *p)
 {
-    return copy(p, kap_point_bytes(p));
+    return new_copy(p, kap_point_bytes(p));
 }
 
 struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old, size_t *bytes,
@@ -72,7 +72,7 @@ struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old
     const size_t old_bytes = *bytes;
     *bytes = kap_point_bytes(p);
     if (!old || old_bytes != *bytes) {
-        struct kap_point *c = copy(p, *bytes); /* before the old one goes, whose group it may be */
+        struct kap_point *c = new_copy(p, *bytes); /* before the old one goes, whose group it may be */
         kap_point_free(gs, old);
         return c;
     }
@@ -80,8 +80,8 @@ struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old
     struct kap_group *group = old->group;
     fill_copy(old, p);
     if (old->tags != tags || old->group != group) { /* counting tags is dear while other workers read them */
-        hold(old);
-        let_go(gs, tags, group);
+        ref_tags_and_group(old);
+        unref_tags_and_group(gs, tags, group);
     }
     return old;
 }
@@ -90,7 +90,7 @@ void kap_point_free(struct kap_groups *gs, struct kap_point *p)
 {
     if (!p)
         return;
-    let_go(gs, p->tags, p->group);
+    unref_tags_and_group(gs, p->tags, p->group);
     kap_free(p);
 }
 

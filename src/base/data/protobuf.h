@@ -12,7 +12,7 @@ enum { KAP_PB_NUMBER = 0, KAP_PB_EIGHT_BYTES = 1, KAP_PB_BYTES = 2, KAP_PB_FOUR_
 /* A message that is read field by field. */
 struct kap_pb_message {
     const char *p, *end;
-    bool broken;
+    bool is_broken;
 };
 
 struct kap_pb_field {
@@ -23,7 +23,7 @@ struct kap_pb_field {
 
 #define KAP_PB_FIELD(number, type) ((number) << 3 | (type))
 
-static inline bool kap_pb_number(struct kap_pb_message *m, uint64_t *ret)
+static inline bool kap_pb_read_varint(struct kap_pb_message *m, uint64_t *ret)
 {
     *ret = 0;
     for (unsigned shift = 0; m->p < m->end && shift < 64; shift += 7) {
@@ -39,14 +39,14 @@ static inline bool kap_pb_read(struct kap_pb_message *m, struct kap_pb_field *f)
 {
     uint64_t n = 0;
     *f = (struct kap_pb_field){ .key = 0 };
-    if (!kap_pb_number(m, &f->key))
+    if (!kap_pb_read_varint(m, &f->key))
         return false;
     switch (f->key & 7) {
-    case KAP_PB_NUMBER: return kap_pb_number(m, &f->number);
+    case KAP_PB_NUMBER: return kap_pb_read_varint(m, &f->number);
     case KAP_PB_EIGHT_BYTES: n = 8; break;
     case KAP_PB_FOUR_BYTES: n = 4; break;
     case KAP_PB_BYTES:
-        if (!kap_pb_number(m, &n))
+        if (!kap_pb_read_varint(m, &n))
             return false;
         break;
     default: return false;
@@ -64,10 +64,10 @@ static inline bool kap_pb_read(struct kap_pb_message *m, struct kap_pb_field *f)
 static inline bool kap_pb_next(struct kap_pb_message *m, struct kap_pb_field *f)
 {
     *f = (struct kap_pb_field){ 0 };
-    if (m->p == m->end || m->broken)
+    if (m->p == m->end || m->is_broken)
         return false;
-    m->broken = !kap_pb_read(m, f);
-    return !m->broken;
+    m->is_broken = !kap_pb_read(m, f);
+    return !m->is_broken;
 }
 
 static inline struct kap_str kap_pb_text(const struct kap_pb_message *m)

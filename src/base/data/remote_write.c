@@ -33,20 +33,20 @@ static bool next_label(struct kap_pb_message *series, struct label *ret)
                 ret->name = kap_pb_text(&part.bytes);
             else if (part.key == LABEL_VALUE)
                 ret->value = kap_pb_text(&part.bytes);
-        series->broken = f.bytes.broken;
-        return !series->broken;
+        series->is_broken = f.bytes.is_broken;
+        return !series->is_broken;
     }
     return false;
 }
 
 /* Samples of a request mostly have one time. */
-struct stamp {
+struct sample_time {
     struct kap_str bytes;
     int64_t ms;
 };
 
 /* Value and time in a message below 128 bytes, as all senders write them. */
-static inline bool usual_sample(struct kap_pb_message *series, double *value, struct stamp *time)
+static inline bool read_usual_sample(struct kap_pb_message *series, double *value, struct sample_time *time)
 {
     enum { AT_TIME = 11 }; /* after three keys, a length and the value */
     const char *p = series->p;
@@ -58,9 +58,9 @@ static inline bool usual_sample(struct kap_pb_message *series, double *value, st
     const struct kap_str bytes = kap_strn(p + AT_TIME + 1, (size_t)p[1] + 1 - AT_TIME);
     if (bytes.n != time->bytes.n || memcmp(bytes.p, time->bytes.p, bytes.n) != 0) {
         struct kap_pb_message m = { bytes.p, bytes.p + bytes.n, false };
-        if (!kap_pb_number(&m, &ms) || m.p != m.end)
+        if (!kap_pb_read_varint(&m, &ms) || m.p != m.end)
             return false;
-        *time = (struct stamp){ bytes, (int64_t)ms };
+        *time = (struct sample_time){ bytes, (int64_t)ms };
     }
     memcpy(&bits, p + 3, sizeof bits);
     bits = le64toh(bits);
@@ -70,26 +70,26 @@ static inline bool usual_sample(struct kap_pb_message *series, double *value, st
 }
 
 /* The next one that is a number. */
-static inline bool next_sample(struct kap_pb_message *series, double *value, struct stamp *time)
+static inline bool next_sample(struct kap_pb_message *series, double *value, struct sample_time *time)
 {
     struct kap_pb_field f = { 0 }, part = { 0 };
-    while (usual_sample(series, value, time))
+    while (read_usual_sample(series, value, time))
         if (isfinite(*value))
             return true;
     while (kap_pb_next(series, &f)) {
         uint64_t bits = 0;
         if (f.key != SERIES_SAMPLE)
             continue;
-        *time = (struct stamp){ KAP_STR(""), 0 };
+        *time = (struct sample_time){ KAP_STR(""), 0 };
         while (kap_pb_next(&f.bytes, &part))
             if (part.key == SAMPLE_VALUE)
                 bits = le64toh(part.number);
             else if (part.key == SAMPLE_TIME)
                 time->ms = (int64_t)part.number;
-        series->broken = f.bytes.broken;
+        series->is_broken = f.bytes.is_broken;
         memcpy(value, &bits, sizeof bits);
-        if (series->broken || isfinite(*value))
-            return !series->broken;
+        if (series->is_broken || isfinite(*value))
+            return !series->is_broken;
     }
     return false;
 }
@@ -104,7 +104,7 @@ static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
     kap_buf_reset(key);
     while (!kap_str_eq(l.name, KAP_STR("__name__"))) /* most often the first one */
         if (!next_label(&labels, &l)) {
-            series->broken = labels.broken;
+            series->is_broken = labels.is_broken;
             return false;
         }
     if (!kap_line_has_name(l.value))
@@ -119,11 +119,11 @@ static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
         kap_line_write_name(key, l.value, KAP_LINE_TAG);
     }
     kap_buf_addc(key, ' ');
-    series->broken = labels.broken;
-    return !series->broken;
+    series->is_broken = labels.is_broken;
+    return !series->is_broken;
 }
 
-uint64_t kap_remote_write_histograms(struct kap_str body)
+uint64_t kap_remote_write_count_histograms(struct kap_str body)
 {
     struct kap_pb_message request = { body.p, body.p + body.n, false };
     struct kap_pb_field series = { 0 }, f = { 0 };
@@ -134,35 +134,35 @@ uint64_t kap_remote_write_histograms(struct kap_str body)
     return n;
 }
 
-static enum kap_status end(const struct kap_pb_message *request, struct kap_error *err)
+static enum kap_status check_request(const struct kap_pb_message *request, struct kap_error *err)
 {
-    return request->broken ? kap_fail(err, KAP_EINVAL, "the body is no WriteRequest of Prometheus") : KAP_OK;
+    return request->is_broken ? kap_fail(err, KAP_EINVAL, "the body is no WriteRequest of Prometheus") : KAP_OK;
 }
 
 /* --- the usual series: all parts are short, its labels are those of the series that was guessed --- */
 
 /* Skips a label if its name is `name`, in a message below 128 bytes. */
-static inline bool has_label(struct kap_pb_message *m, struct kap_str name, struct kap_str value)
+static inline bool consume_label(struct kap_pb_message *m, struct kap_str name, struct kap_str value)
 {
     const size_t n = name.n + value.n + 4;
     const char *p = m->p;
     if (n > 127 || (size_t)(m->end - p) < n + 2 || p[0] != SERIES_LABEL || (size_t)p[1] != n || p[2] != LABEL_NAME ||
         (size_t)p[3] != name.n || p[name.n + 4] != LABEL_VALUE || (size_t)p[name.n + 5] != value.n ||
-        !kap_line_is(name, p + 4) || !kap_line_is(value, p + name.n + 6))
+        !kap_line_bytes_equal(name, p + 4) || !kap_line_bytes_equal(value, p + name.n + 6))
         return false;
     m->p = p + n + 2;
     return true;
 }
 
 /* Goes past the labels if they are those of s. */
-static bool has_labels_of(const struct kap_series *s, struct kap_pb_message *series)
+static bool consume_labels_of(const struct kap_series *s, struct kap_pb_message *series)
 {
     const struct kap_tags *tags = kap_series_tags(s);
     struct kap_pb_message m = *series;
-    if (!has_label(&m, KAP_STR("__name__"), kap_sym_str(s->family->name)))
+    if (!consume_label(&m, KAP_STR("__name__"), kap_sym_str(s->family->name)))
         return false;
     for (uint32_t i = 0; i < tags->n; i++)
-        if (!has_label(&m, kap_sym_str(tags->v[i].key), tags->v[i].val))
+        if (!consume_label(&m, kap_sym_str(tags->v[i].key), tags->v[i].val))
             return false;
     if (m.p < m.end && *m.p == SERIES_LABEL) /* it has more */
         return false;
@@ -176,8 +176,8 @@ static enum kap_status find_series(struct kap_line_parser *lp, struct kap_pb_mes
                                    struct kap_error *err)
 {
     *ret = lp->next;
-    if (*ret && (*ret)->family->source == lp->source && has_labels_of(*ret, series)) {
-        kap_line_go_on(lp, *ret);
+    if (*ret && (*ret)->family->source == lp->source && consume_labels_of(*ret, series)) {
+        kap_line_advance_series(lp, *ret);
         return KAP_OK;
     }
     *ret = NULL;
@@ -186,15 +186,15 @@ static enum kap_status find_series(struct kap_line_parser *lp, struct kap_pb_mes
     const struct kap_str key = kap_strn(lp->scratch.p, lp->scratch.n - 1);
     if (key.n > KAP_LINE_KEY_MAX)
         return kap_fail(err, KAP_EINVAL, "max key length exceeded: %zu > %d", key.n, KAP_LINE_KEY_MAX);
-    return kap_line_series(lp, key, ret, err);
+    return kap_line_get_series(lp, key, ret, err);
 }
 
 /* All of these are in the range of times. */
-#define USUAL_MS INT64_C(9000000000000)
+#define SAFE_TIME_MS INT64_C(9000000000000)
 
 /* A series that cannot be taken, or a sample whose time is out of range, costs itself alone. */
-static void take_series(struct kap_line_parser *lp, struct kap_pb_message *series, const struct kap_line_shape *shape,
-                        struct stamp *time)
+static void add_series_points(struct kap_line_parser *lp, struct kap_pb_message *series,
+                              const struct kap_line_shape *shape, struct sample_time *time)
 {
     struct kap_line_batch *b = lp->out;
     struct kap_series *s;
@@ -202,14 +202,14 @@ static void take_series(struct kap_line_parser *lp, struct kap_pb_message *serie
     double value;
     int64_t time_ns;
     if (find_series(lp, series, &s, &why) != KAP_OK) {
-        kap_line_failed(lp, kap_strn(lp->scratch.p, lp->scratch.n - 1), &why);
+        kap_line_reject(lp, kap_strn(lp->scratch.p, lp->scratch.n - 1), &why);
         return;
     }
     while (s && next_sample(series, &value, time)) {
-        if (time->ms > -USUAL_MS && time->ms < USUAL_MS) {
+        if (time->ms > -SAFE_TIME_MS && time->ms < SAFE_TIME_MS) {
             time_ns = time->ms * KAP_MS;
-        } else if (kap_line_time(time->ms, KAP_MS, &time_ns, &why) != KAP_OK) {
-            kap_line_failed(lp, kap_strn(s->key, s->nkey), &why);
+        } else if (kap_line_convert_time(time->ms, KAP_MS, &time_ns, &why) != KAP_OK) {
+            kap_line_reject(lp, kap_strn(s->key, s->nkey), &why);
             continue;
         }
         KAP_GROW(b->cells, b->cap_cells, b->ncells + 1);
@@ -220,21 +220,21 @@ static void take_series(struct kap_line_parser *lp, struct kap_pb_message *serie
     }
 }
 
-static enum kap_status take_all(struct kap_line_parser *lp, struct kap_str body, struct kap_error *err)
+static enum kap_status add_all_points(struct kap_line_parser *lp, struct kap_str body, struct kap_error *err)
 {
     struct kap_line_shape *one = kap_line_shape_new(lp->out, 1);
     one->fields[0] = (struct kap_field){ kap_sym_c("value"), { .type = KAP_FLOAT } };
     const struct kap_line_shape *shape = lp->opts->discard ? &kap_line_no_fields : one;
     struct kap_pb_message request = { body.p, body.p + body.n, false };
-    struct stamp time = { .ms = 0 };
+    struct sample_time time = { .ms = 0 };
     struct kap_pb_field f = { 0 };
     while (kap_pb_next(&request, &f)) {
         if (f.key != REQUEST_SERIES)
             continue;
-        take_series(lp, &f.bytes, shape, &time);
-        request.broken = f.bytes.broken;
+        add_series_points(lp, &f.bytes, shape, &time);
+        request.is_broken = f.bytes.is_broken;
     }
-    return end(&request, err);
+    return check_request(&request, err);
 }
 
 enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
@@ -244,8 +244,8 @@ enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_se
 {
     kap_line_begin(lp, cache, source, opts, out);
     lp->failures.err = err;
-    const enum kap_status whole = take_all(lp, body, err), good = kap_line_done(lp);
-    if (whole != KAP_OK)
+    const enum kap_status request_status = add_all_points(lp, body, err), points_status = kap_line_finish(lp);
+    if (request_status != KAP_OK)
         kap_line_batch_clear(out);
-    return whole != KAP_OK ? whole : good;
+    return request_status != KAP_OK ? request_status : points_status;
 }

@@ -13,14 +13,14 @@ enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_se
                                        const struct kap_line_options *opts, struct kap_line_batch *out,
                                        struct kap_error *err);
 /* How many native histograms an unpacked body has. They have no place in line protocol, and are left out. */
-uint64_t kap_remote_write_histograms(struct kap_str body);
+uint64_t kap_remote_write_count_histograms(struct kap_str body);
 
 struct kap_remote_write_counts {
     uint64_t samples;
     uint64_t histograms, exemplars; /* which are left out */
 };
 /* An unpacked body of remote write 2.0 as one of 1.0, and what is in it. KAP_ELIMIT: it has more than out->max bytes. */
-enum kap_status kap_remote_write_2(struct kap_str body, struct kap_buf *out, struct kap_remote_write_counts *ret,
-                                   struct kap_error *err);
+enum kap_status kap_remote_write_convert_v2(struct kap_str body, struct kap_buf *out,
+                                            struct kap_remote_write_counts *ret, struct kap_error *err);
 
 #endif

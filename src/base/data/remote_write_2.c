@@ -31,13 +31,13 @@ static void write_bytes(struct kap_buf *b, unsigned field, struct kap_str s)
 }
 
 /* False: the table has no such place. */
-static bool symbol(const struct translation *t, uint32_t ref, struct kap_str *ret)
+static bool get_symbol(const struct translation *t, uint32_t ref, struct kap_str *ret)
 {
     uint64_t n;
     if (ref >= t->nsymbols)
         return false;
     struct kap_pb_message m = { t->body.p + t->symbols[ref], t->body.p + t->body.n, false };
-    if (!kap_pb_number(&m, &n))
+    if (!kap_pb_read_varint(&m, &n))
         return false;
     *ret = kap_strn(m.p, n); /* it was read before */
     return true;
@@ -52,12 +52,12 @@ static bool read_symbols(struct translation *t)
             continue;
         struct kap_pb_message key = { at, request.end, false };
         uint64_t number;
-        if (!kap_pb_number(&key, &number))
+        if (!kap_pb_read_varint(&key, &number))
             return false;
         KAP_GROW(t->symbols, t->symbols_cap, t->nsymbols + 1);
         t->symbols[t->nsymbols++] = (uint32_t)(key.p - t->body.p);
     }
-    return !request.broken;
+    return !request.is_broken;
 }
 
 static bool add_ref(struct translation *t, uint64_t ref)
@@ -71,7 +71,7 @@ static bool add_refs(struct translation *t, struct kap_pb_message *packed)
 {
     uint64_t ref;
     while (packed->p < packed->end)
-        if (!kap_pb_number(packed, &ref) || !add_ref(t, ref))
+        if (!kap_pb_read_varint(packed, &ref) || !add_ref(t, ref))
             return false;
     return true;
 }
@@ -82,7 +82,7 @@ static bool write_labels(struct translation *t)
     if (t->nrefs % 2)
         return false;
     for (size_t i = 0; i < t->nrefs && !t->series.failed; i += 2) {
-        if (!symbol(t, t->refs[i], &name) || !symbol(t, t->refs[i + 1], &value))
+        if (!get_symbol(t, t->refs[i], &name) || !get_symbol(t, t->refs[i + 1], &value))
             return false;
         kap_buf_reset(&t->part);
         write_bytes(&t->part, 1, name);
@@ -109,7 +109,7 @@ static bool write_sample(struct translation *t, struct kap_pb_message *sample)
     kap_add_u64(&t->part, time_ms);
     write_bytes(&t->series, 2, kap_buf_str(&t->part));
     t->counts.samples++;
-    return !sample->broken;
+    return !sample->is_broken;
 }
 
 static bool write_series(struct translation *t, const struct kap_pb_message *series)
@@ -121,7 +121,7 @@ static bool write_series(struct translation *t, const struct kap_pb_message *ser
     while (kap_pb_next(&labels, &f))
         if ((f.key == SERIES_REFS && !add_refs(t, &f.bytes)) || (f.key == SERIES_REF && !add_ref(t, f.number)))
             return false;
-    if (labels.broken || !write_labels(t))
+    if (labels.is_broken || !write_labels(t))
         return false;
     while (kap_pb_next(&samples, &f)) {
         if (f.key == SERIES_SAMPLE && !write_sample(t, &f.bytes))
@@ -150,8 +150,8 @@ static enum kap_status translate(struct translation *t, struct kap_buf *out, str
     return KAP_OK;
 }
 
-enum kap_status kap_remote_write_2(struct kap_str body, struct kap_buf *out, struct kap_remote_write_counts *ret,
-                                   struct kap_error *err)
+enum kap_status kap_remote_write_convert_v2(struct kap_str body, struct kap_buf *out,
+                                            struct kap_remote_write_counts *ret, struct kap_error *err)
 {
     struct translation t = { .body = body, .series = { .max = out->max } };
     const enum kap_status st = translate(&t, out, err);

@@ -38,14 +38,14 @@ static void set_columns(struct kap_row *r, const struct kap_point *p)
     r->ncolumns = n;
 }
 
-static struct kap_value kept(struct kap_row *r, struct kap_value v)
+static struct kap_value copy_value(struct kap_row *r, struct kap_value v)
 {
     if (v.type == KAP_STRING)
         v.s = kap_arena_str(r->arena, v.s);
     return v;
 }
 
-static struct kap_value tag_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
+static struct kap_value get_tag_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
 {
     for (uint32_t i = 0; i < p->tags->n; i++)
         if (kap_str_eq(kap_sym_str(p->tags->v[i].key), column))
@@ -53,12 +53,12 @@ static struct kap_value tag_cell(struct kap_row *r, const struct kap_point *p, s
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
-static struct kap_value cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
+static struct kap_value get_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
         if (kap_str_eq(kap_sym_str(p->fields[i].key), column))
-            return kept(r, p->fields[i].v);
-    return tag_cell(r, p, column);
+            return copy_value(r, p->fields[i].v);
+    return get_tag_cell(r, p, column);
 }
 
 enum { FEW_FIELDS = 32 };
@@ -82,9 +82,9 @@ static void set_many_values(struct kap_row *r, const struct kap_point *p, struct
         while (at < p->nfields && (order = kap_str_cmp(kap_sym_str(sorted[at]->key), r->columns[i])) < 0)
             at++;
         if (at < p->nfields && order == 0)
-            to[i] = kept(r, sorted[at]->v);
+            to[i] = copy_value(r, sorted[at]->v);
         else
-            to[i] = tag_cell(r, p, r->columns[i]);
+            to[i] = get_tag_cell(r, p, r->columns[i]);
     }
     kap_free((void *)sorted);
 }
@@ -97,7 +97,7 @@ static void set_values(struct kap_row *r, const struct kap_point *p, struct kap_
         return;
     }
     for (size_t i = 1; i < r->ncolumns; i++)
-        to[i] = cell(r, p, r->columns[i]);
+        to[i] = get_cell(r, p, r->columns[i]);
 }
 
 struct kap_row *kap_row_from_point_in(struct kap_arena *arena, const struct kap_point *p)

@@ -6,12 +6,12 @@ enum { ALIGN = 32 };
 
 void *kap_rows_alloc(const struct kap_rows *r, size_t bytes)
 {
-    struct kap_rows_room *room = r->points->room;
+    struct kap_rows_memory *memory = r->points->memory;
     bytes = (bytes + ALIGN - 1) & ~(size_t)(ALIGN - 1);
-    if (sizeof room->bytes - room->used < bytes)
+    if (sizeof memory->bytes - memory->used < bytes)
         return NULL;
-    void *p = room->bytes + room->used;
-    room->used += bytes;
+    void *p = memory->bytes + memory->used;
+    memory->used += bytes;
     return p;
 }
 
@@ -44,23 +44,23 @@ const union kap_cell *kap_rows_cells(const struct kap_rows *r, uint32_t field)
     return p->loaded[f->source] = v;
 }
 
-void kap_rows_point(const struct kap_rows *r, uint32_t place, struct kap_field *fields, struct kap_point *ret)
+void kap_rows_point(const struct kap_rows *r, uint32_t position, struct kap_field *fields, struct kap_point *ret)
 {
     const struct kap_row_points *p = r->points;
     *ret = (struct kap_point){
-        .time_ns = p->time_ns[place],
+        .time_ns = p->time_ns[position],
         .db = p->db,
         .rp = p->rp,
         .name = p->name,
-        .tags = p->tags[place],
-        .group = p->groups[place],
+        .tags = p->tags[position],
+        .group = p->groups[position],
         .nfields = r->nfields,
-        .decided = p->decided,
+        .is_selected = p->is_selected,
         .fields = fields,
     };
     for (uint32_t i = 0; i < r->nfields; i++) {
         const struct kap_rows_field *f = &r->fields[i];
         fields[i].key = f->key;
-        kap_cell_get(f->type, f->v ? f->v[place] : p->cells[place][f->source], &fields[i].v);
+        kap_cell_get(f->type, f->v ? f->v[position] : p->cells[position][f->source], &fields[i].v);
     }
 }

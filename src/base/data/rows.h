@@ -18,7 +18,7 @@ enum {
     KAP_ROWS_LATER = UINT16_MAX, /* kap_rows_field.source: of a column that is yet to come */
 };
 
-struct kap_rows_room {
+struct kap_rows_memory {
     size_t used;
     _Alignas(32) char bytes[KAP_ROWS_BYTES];
 };
@@ -32,16 +32,16 @@ struct kap_rows_field {
 
 struct kap_row_points {
     uint32_t n, nfields; /* nfields: their own */
-    bool decided;        /* see kap_node_run.route */
+    bool is_selected;    /* see kap_node_run.route */
     const struct kap_sym *db, *rp, *name;
     const int64_t *time_ns;
     const struct kap_tags *const *tags;
     struct kap_group *const *groups;
-    const union kap_cell *const *cells; /* the values of their own fields, for each point */
-    const struct kap_rows_field *own;   /* the same as columns */
-    const union kap_cell **loaded;      /* the columns that were read */
-    const uint8_t *entered;             /* which of those that entered the task each one is, or comes from */
-    struct kap_rows_room *room;
+    const union kap_cell *const *cells;           /* the values of their own fields, for each point */
+    const struct kap_rows_field *original_fields; /* the same as columns */
+    const union kap_cell **loaded;                /* the columns that were read */
+    const uint8_t *entry_index;                   /* which of those that entered the task each one is, or comes from */
+    struct kap_rows_memory *memory;
 };
 
 struct kap_rows {
@@ -64,6 +64,6 @@ bool kap_rows_has_tag(const struct kap_rows *r, const struct kap_sym *key);
 /* The column of a field. NULL: there is no more memory for rows. */
 const union kap_cell *kap_rows_cells(const struct kap_rows *r, uint32_t field);
 /* The point at a place. `fields` has room for r->nfields. */
-void kap_rows_point(const struct kap_rows *r, uint32_t place, struct kap_field *fields, struct kap_point *ret);
+void kap_rows_point(const struct kap_rows *r, uint32_t position, struct kap_field *fields, struct kap_point *ret);
 
 #endif

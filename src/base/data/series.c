@@ -12,7 +12,7 @@
  * neither this period nor an earlier one is pinned. */
 struct kap_series_pin {
     _Atomic size_t holders;
-    struct kap_series *left;     /* linked by `retired` */
+    struct kap_series *evicted;  /* linked by `retired` */
     struct kap_series_pin *next; /* later */
 };
 
@@ -22,15 +22,15 @@ struct kap_series_cache {
     size_t max;
     struct kap_series_ids ids;
     uint32_t cap_ids;
-    uint32_t hand; /* of the clock, an id */
+    uint32_t clock_hand; /* of the clock, an id */
     _Atomic size_t bytes;
     size_t max_names;
     struct kap_map *families; /* by the addresses of source and name */
     struct kap_series_hooks hooks;
     struct kap_series_pin *oldest, *current;
     kap_mutex ids_lock; /* ids are given back from anywhere */
-    uint32_t *unused;
-    uint32_t nunused, cap_unused;
+    uint32_t *free_ids;
+    uint32_t nfree_ids, cap_free_ids;
 };
 
 struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks)
@@ -49,15 +49,15 @@ struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_serie
 
 static size_t series_bytes(const struct kap_series *s)
 {
-    return s->before + sizeof *s + s->nkey;
+    return s->tags_offset + sizeof *s + s->nkey;
 }
 
 void kap_series_free(struct kap_series_cache *c, struct kap_series *s)
 {
     atomic_fetch_sub(&c->bytes, series_bytes(s));
     kap_lock(&c->ids_lock);
-    KAP_GROW(c->unused, c->cap_unused, c->nunused + 1);
-    c->unused[c->nunused++] = s->id;
+    KAP_GROW(c->free_ids, c->cap_free_ids, c->nfree_ids + 1);
+    c->free_ids[c->nfree_ids++] = s->id;
     kap_unlock(&c->ids_lock);
     kap_tags_unref(kap_series_tags(s));
 }
@@ -87,7 +87,7 @@ void kap_series_cache_free(struct kap_series_cache *c)
             kap_series_free(c, c->ids.v[id]);
     for (struct kap_series_pin *p = c->oldest, *next; p; p = next) {
         next = p->next;
-        free_list(c, p->left);
+        free_list(c, p->evicted);
         kap_free(p);
     }
     size_t i = 0;
@@ -97,7 +97,7 @@ void kap_series_cache_free(struct kap_series_cache *c)
     kap_map_free(c->families);
     kap_table_done(&c->series);
     kap_free((void *)c->ids.v);
-    kap_free(c->unused);
+    kap_free(c->free_ids);
     kap_mutex_destroy(&c->ids_lock);
     kap_rwlock_destroy(&c->lock);
     kap_free(c);
@@ -114,7 +114,7 @@ size_t kap_series_cache_len(struct kap_series_cache *c)
 size_t kap_series_cache_bytes(struct kap_series_cache *c)
 {
     kap_series_lock(c);
-    const size_t tables = c->series.nplaces * sizeof *c->series.places + c->cap_ids * sizeof *c->ids.v;
+    const size_t tables = c->series.nslots * sizeof *c->series.slots + c->cap_ids * sizeof *c->ids.v;
     kap_series_unlock(c);
     return tables + atomic_load(&c->bytes);
 }
@@ -139,15 +139,15 @@ struct kap_series_pin *kap_series_pin(struct kap_series_cache *c)
 }
 
 /* Removes series from the list that cannot be in use: those of the oldest ended periods without pins. */
-static struct kap_series *take_free(struct kap_series_cache *c)
+static struct kap_series *collect_unpinned(struct kap_series_cache *c)
 {
     struct kap_series *list = NULL;
     while (c->oldest != c->current && atomic_load(&c->oldest->holders) == 0) {
         struct kap_series_pin *p = c->oldest;
         c->oldest = p->next;
-        while (p->left) {
-            struct kap_series *s = p->left;
-            p->left = s->retired;
+        while (p->evicted) {
+            struct kap_series *s = p->evicted;
+            p->evicted = s->retired;
             s->retired = list;
             list = s;
         }
@@ -156,7 +156,7 @@ static struct kap_series *take_free(struct kap_series_cache *c)
     return list;
 }
 
-static void hand_over(struct kap_series_cache *c, struct kap_series *list)
+static void retire_series(struct kap_series_cache *c, struct kap_series *list)
 {
     if (!list)
         return;
@@ -174,9 +174,9 @@ void kap_series_unpin(struct kap_series_cache *c, struct kap_series_pin *pin)
     if (!last)
         return;
     kap_lock_write(&c->lock);
-    struct kap_series *list = take_free(c);
+    struct kap_series *list = collect_unpinned(c);
     kap_unlock_rw(&c->lock);
-    hand_over(c, list);
+    retire_series(c, list);
 }
 
 uint64_t kap_series_hash(const struct kap_source *source, struct kap_str key)
@@ -195,25 +195,25 @@ struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_
     struct kap_series *s;
     for (size_t at = 0; (s = kap_table_match(&c->series, hash, &at));)
         if (s->family->source == source && s->nkey == key.n && memcmp(s->key, key.p, key.n) == 0) {
-            kap_series_use(s);
+            kap_series_mark_used(s);
             return s;
         }
     return NULL;
 }
 
 /* Under the write lock: series leave that were not used since the hand came by, until few enough are left. */
-static void move_hand(struct kap_series_cache *c, size_t steps, size_t keep)
+static void advance_clock(struct kap_series_cache *c, size_t steps, size_t keep)
 {
     const size_t before = c->series.n;
     for (; c->series.n > keep && steps > 0; steps--) {
-        c->hand = c->hand + 1 < c->ids.n ? c->hand + 1 : 0;
-        struct kap_series *s = c->ids.v[c->hand];
-        if (!s || atomic_exchange_explicit(&s->used, false, memory_order_relaxed))
+        c->clock_hand = c->clock_hand + 1 < c->ids.n ? c->clock_hand + 1 : 0;
+        struct kap_series *s = c->ids.v[c->clock_hand];
+        if (!s || atomic_exchange_explicit(&s->was_used, false, memory_order_relaxed))
             continue;
         kap_table_remove(&c->series, s->hash, s);
         c->ids.v[s->id] = NULL;
-        s->retired = c->current->left;
-        c->current->left = s;
+        s->retired = c->current->evicted;
+        c->current->evicted = s;
     }
     if (c->series.n == before)
         return;
@@ -225,23 +225,23 @@ static void move_hand(struct kap_series_cache *c, size_t steps, size_t keep)
 /* Makes room: an eighth of the series leaves. */
 static void evict(struct kap_series_cache *c)
 {
-    move_hand(c, 2 * (size_t)c->ids.n, c->max - c->max / 8);
+    advance_clock(c, 2 * (size_t)c->ids.n, c->max - c->max / 8);
 }
 
 void kap_series_age(struct kap_series_cache *c, size_t n)
 {
     kap_lock_write(&c->lock);
-    move_hand(c, KAP_MIN(n, c->ids.n), 0);
-    struct kap_series *left = take_free(c);
+    advance_clock(c, KAP_MIN(n, c->ids.n), 0);
+    struct kap_series *unpinned = collect_unpinned(c);
     kap_unlock_rw(&c->lock);
-    hand_over(c, left);
+    retire_series(c, unpinned);
 }
 
-static uint32_t take_id(struct kap_series_cache *c)
+static uint32_t allocate_id(struct kap_series_cache *c)
 {
     kap_lock(&c->ids_lock);
-    const bool reuse = c->nunused > 0;
-    const uint32_t id = reuse ? c->unused[--c->nunused] : c->ids.n;
+    const bool reuse = c->nfree_ids > 0;
+    const uint32_t id = reuse ? c->free_ids[--c->nfree_ids] : c->ids.n;
     kap_unlock(&c->ids_lock);
     if (!reuse) {
         KAP_GROW(c->ids.v, c->cap_ids, c->ids.n + 1);
@@ -257,7 +257,7 @@ void kap_series_limit_names(struct kap_series_cache *c, size_t max_names)
     c->max_names = max_names;
 }
 
-const struct kap_sym *kap_series_name(struct kap_series_cache *c, struct kap_str name)
+const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name)
 {
     if (c->max_names == 0)
         return kap_sym(name);
@@ -325,7 +325,7 @@ static void split_tags(struct kap_str key, size_t i, struct key_parts *k)
     }
 }
 
-static enum kap_status too_many_names(struct kap_error *err)
+static enum kap_status fail_too_many_names(struct kap_error *err)
 {
     return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
 }
@@ -341,9 +341,9 @@ static enum kap_status make_tags(struct kap_series_cache *c, struct key_parts *k
     k->tags = KAP_ARRAY(struct kap_tag, k->n);
     k->vals = KAP_ARRAY(struct kap_buf, k->n + 1);
     for (size_t i = 0; i < k->n; i++) {
-        k->tags[i].key = kap_series_name(c, unescape(k->raw[i].key, false, &k->vals[k->n]));
+        k->tags[i].key = kap_series_intern_name(c, unescape(k->raw[i].key, false, &k->vals[k->n]));
         if (!k->tags[i].key)
-            return too_many_names(err);
+            return fail_too_many_names(err);
         k->tags[i].val = unescape(k->raw[i].val, false, &k->vals[i]);
     }
     return KAP_OK;
@@ -363,14 +363,14 @@ static enum kap_status parse_key(struct kap_series_cache *c, struct kap_str key,
 {
     KAP_AUTO_BUF struct kap_buf buf = { 0 };
     const size_t i = scan_to(key, 1, ',');
-    *name = kap_series_name(c, unescape(kap_strn(key.p, i), true, &buf));
+    *name = kap_series_intern_name(c, unescape(kap_strn(key.p, i), true, &buf));
     if (!*name)
-        return too_many_names(err);
+        return fail_too_many_names(err);
     split_tags(key, i + 1, k);
     return make_tags(c, k, err);
 }
 
-static bool is_part(struct kap_str part, struct kap_str of)
+static bool points_into(struct kap_str part, struct kap_str of)
 {
     return part.p >= of.p && part.p + part.n <= of.p + of.n;
 }
@@ -381,19 +381,19 @@ static struct kap_series *new_series(const struct kap_family *f, struct kap_str 
 {
     size_t unescaped = 0;
     for (size_t i = 0; i < k->n; i++)
-        unescaped += is_part(k->tags[i].val, key) ? 0 : k->tags[i].val.n;
-    const size_t before = kap_tags_room(k->n);
-    char *piece = kap_small_alloc(before + sizeof(struct kap_series) + key.n + unescaped);
-    struct kap_series *s = (struct kap_series *)(void *)(piece + before);
-    *s = (struct kap_series){ .family = f, .hash = (uint32_t)hash, .next_id = UINT32_MAX, .used = true };
-    s->before = (uint32_t)before;
+        unescaped += points_into(k->tags[i].val, key) ? 0 : k->tags[i].val.n;
+    const size_t tags_bytes = kap_tags_base_bytes(k->n);
+    char *memory = kap_small_alloc(tags_bytes + sizeof(struct kap_series) + key.n + unescaped);
+    struct kap_series *s = (struct kap_series *)(void *)(memory + tags_bytes);
+    *s = (struct kap_series){ .family = f, .hash = (uint32_t)hash, .next_id = UINT32_MAX, .was_used = true };
+    s->tags_offset = (uint32_t)tags_bytes;
     s->nkey = (uint16_t)key.n;
-    s->odd = memmem(key.p, key.n, "\\\\ ", 3) != NULL || memchr(key.p, '\n', key.n);
+    s->needs_slow_path = memmem(key.p, key.n, "\\\\ ", 3) != NULL || memchr(key.p, '\n', key.n);
     memcpy(s->key, key.p, key.n);
     char *more = s->key + key.n;
     for (size_t i = 0; i < k->n; i++) {
         struct kap_str *val = &k->tags[i].val;
-        if (is_part(*val, key)) {
+        if (points_into(*val, key)) {
             val->p = s->key + (val->p - key.p);
             continue;
         }
@@ -401,12 +401,12 @@ static struct kap_series *new_series(const struct kap_family *f, struct kap_str 
         val->p = more;
         more += val->n;
     }
-    kap_tags_place(piece, k->tags, k->n);
+    kap_tags_init_in_place(memory, k->tags, k->n);
     return s;
 }
 
-static struct kap_family *family_of(struct kap_series_cache *c, const struct kap_source *source,
-                                    const struct kap_sym *name)
+static struct kap_family *get_family(struct kap_series_cache *c, const struct kap_source *source,
+                                     const struct kap_sym *name)
 {
     const void *const both[] = { source, name };
     const struct kap_str key = kap_strn((const char *)both, sizeof both);
@@ -416,12 +416,12 @@ static struct kap_family *family_of(struct kap_series_cache *c, const struct kap
     f = KAP_NEW(struct kap_family);
     *f = (struct kap_family){ .source = source, .name = name };
     kap_map_put(c->families, key, f);
-    if (c->hooks.met)
-        c->hooks.met(c->hooks.ctx, f);
+    if (c->hooks.family_added)
+        c->hooks.family_added(c->hooks.ctx, f);
     return f;
 }
 
-static void note_keys(struct kap_family *f, const struct kap_tags *tags)
+static void track_tag_keys(struct kap_family *f, const struct kap_tags *tags)
 {
     uint64_t hash = 0;
     for (uint32_t i = 0; i < tags->n; i++)
@@ -433,12 +433,12 @@ static void note_keys(struct kap_family *f, const struct kap_tags *tags)
 }
 
 /* Under the write lock. */
-static struct kap_series *add(struct kap_series_cache *c, struct kap_family *f, struct kap_str key, uint64_t hash,
-                              const struct key_parts *k)
+static struct kap_series *insert_series(struct kap_series_cache *c, struct kap_family *f, struct kap_str key,
+                                        uint64_t hash, const struct key_parts *k)
 {
     struct kap_series *s = new_series(f, key, hash, k);
-    note_keys(f, kap_series_tags(s));
-    s->id = take_id(c);
+    track_tag_keys(f, kap_series_tags(s));
+    s->id = allocate_id(c);
     c->ids.v[s->id] = s;
     kap_table_add(&c->series, hash, s);
     atomic_fetch_add(&c->bytes, series_bytes(s));
@@ -457,18 +457,18 @@ enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_sour
     }
     kap_series_unlock(c);
 
-    struct kap_series *left = NULL;
+    struct kap_series *unpinned = NULL;
     kap_lock_write(&c->lock);
     struct kap_series *s = kap_series_find(c, source, key, hash);
     if (!s) {
         if (c->series.n >= c->max)
             evict(c);
-        left = take_free(c);
-        s = add(c, family_of(c, source, name), key, hash, &k);
+        unpinned = collect_unpinned(c);
+        s = insert_series(c, get_family(c, source, name), key, hash, &k);
     }
     kap_unlock_rw(&c->lock);
     parts_done(&k);
-    hand_over(c, left);
+    retire_series(c, unpinned);
     kap_series_lock(c);
     *ret = s;
     return KAP_OK;

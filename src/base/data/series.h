@@ -46,16 +46,17 @@ struct kap_series {
     };
     uint32_t id;
     _Atomic uint32_t next_id; /* of the series that followed it last time: a guess */
-    uint32_t before;          /* bytes from its tags to it */
+    uint32_t tags_offset;     /* bytes from its tags to it */
     uint16_t nkey;
-    _Atomic bool used; /* since the clock's hand last came by */
-    bool odd; /* two backslashes before a space, or a newline: where such a line ends is for the careful parser */
+    _Atomic bool was_used; /* since the clock's hand last came by */
+    bool
+        needs_slow_path; /* two backslashes before a space, or a newline: where such a line ends is for the careful parser */
     char key[];
 };
 
 static inline const struct kap_tags *kap_series_tags(const struct kap_series *s) /* the series has one reference */
 {
-    return (const struct kap_tags *)(const void *)((const char *)s - s->before);
+    return (const struct kap_tags *)(const void *)((const char *)s - s->tags_offset);
 }
 
 struct kap_series_cache;
@@ -64,7 +65,7 @@ struct kap_series_pin;
 struct kap_series_hooks {
     void *ctx;
     /* The first series of a family was added, and is not visible to others yet; under the write lock. */
-    void (*met)(void *ctx, struct kap_family *f);
+    void (*family_added)(void *ctx, struct kap_family *f);
     /* Series that are not in use any more, linked by `retired`: free each with kap_series_free(), at any time and
      * from any thread. No lock is held. */
     void (*retired)(void *ctx, struct kap_series *list);
@@ -93,10 +94,10 @@ struct kap_series_ids {
 };
 const struct kap_series_ids *kap_series_ids(const struct kap_series_cache *c);
 /* For who finds a series there. */
-static inline void kap_series_use(struct kap_series *s)
+static inline void kap_series_mark_used(struct kap_series *s)
 {
-    if (!atomic_load_explicit(&s->used, memory_order_relaxed))
-        atomic_store_explicit(&s->used, true, memory_order_relaxed);
+    if (!atomic_load_explicit(&s->was_used, memory_order_relaxed))
+        atomic_store_explicit(&s->was_used, true, memory_order_relaxed);
 }
 /* With the lock held, which it gives up for a moment. Fails
  * on duplicate tags and on too many names; the key is otherwise taken to be well-formed. */
@@ -108,6 +109,6 @@ void kap_series_age(struct kap_series_cache *c, size_t n);
 /* Bounds the number of distinct names (kap_sym) that input may make; 0: no bound. */
 void kap_series_limit_names(struct kap_series_cache *c, size_t max_names);
 /* Interns a name of the input under that bound; NULL: it would pass it. */
-const struct kap_sym *kap_series_name(struct kap_series_cache *c, struct kap_str name);
+const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name);
 
 #endif

@@ -7,12 +7,12 @@
 static struct kap_tags empty = { .refs = 1 };
 const struct kap_tags *const kap_tags_empty = &empty;
 
-static struct kap_tags *counted(const struct kap_tags *t)
+static struct kap_tags *get_mutable(const struct kap_tags *t)
 {
     return (struct kap_tags *)(uintptr_t)t;
 }
 
-static uint64_t mix(uint64_t h, uint64_t x)
+static uint64_t mix_hash(uint64_t h, uint64_t x)
 {
     h = (h ^ x) * UINT64_C(0x9e3779b97f4a7c15);
     return h ^ (h >> 32);
@@ -20,7 +20,7 @@ static uint64_t mix(uint64_t h, uint64_t x)
 
 /* Stable insertion of `tag` by key; a key that is there already takes the new value. Sets are small, and
  * those that arrive are nearly always sorted, which costs one comparison each. */
-static void insert(struct kap_tags *t, struct kap_tag tag)
+static void insert_tag(struct kap_tags *t, struct kap_tag tag)
 {
     uint32_t at = t->n;
     while (at > 0) {
@@ -42,15 +42,15 @@ const struct kap_tags *kap_tags_new(const struct kap_tag *v, size_t n)
 {
     if (n == 0)
         return kap_tags_empty;
-    size_t text = 0;
+    size_t text_bytes = 0;
     for (size_t i = 0; i < n; i++)
-        text += v[i].val.n + 1;
-    struct kap_tags *t = (struct kap_tags *)kap_small_alloc(sizeof *t + n * sizeof *v + text);
+        text_bytes += v[i].val.n + 1;
+    struct kap_tags *t = (struct kap_tags *)kap_small_alloc(sizeof *t + n * sizeof *v + text_bytes);
     atomic_init(&t->refs, 1);
     t->n = 0;
     t->hash = 0;
     for (size_t i = 0; i < n; i++)
-        insert(t, v[i]);
+        insert_tag(t, v[i]);
     char *to = (char *)(t->v + n);
     for (uint32_t i = 0; i < t->n; i++) {
         const struct kap_str from = t->v[i].val;
@@ -59,12 +59,12 @@ const struct kap_tags *kap_tags_new(const struct kap_tag *v, size_t n)
         to[from.n] = '\0';
         t->v[i].val = kap_strn(to, from.n);
         to += from.n + 1;
-        t->hash = mix(mix(t->hash, t->v[i].key->hash), kap_str_hash(from));
+        t->hash = mix_hash(mix_hash(t->hash, t->v[i].key->hash), kap_str_hash(from));
     }
     return t;
 }
 
-void kap_tags_place(void *piece, const struct kap_tag *v, size_t n)
+void kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n)
 {
     struct kap_tags *t = piece;
     atomic_init(&t->refs, 1);
@@ -72,14 +72,14 @@ void kap_tags_place(void *piece, const struct kap_tag *v, size_t n)
     t->hash = 0;
     for (size_t i = 0; i < n; i++) {
         t->v[i] = v[i];
-        t->hash = mix(mix(t->hash, v[i].key->hash), kap_str_hash(v[i].val));
+        t->hash = mix_hash(mix_hash(t->hash, v[i].key->hash), kap_str_hash(v[i].val));
     }
 }
 
 const struct kap_tags *kap_tags_ref(const struct kap_tags *t)
 {
     if (t != kap_tags_empty)
-        atomic_fetch_add_explicit(&counted(t)->refs, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&get_mutable(t)->refs, 1, memory_order_relaxed);
     return t;
 }
 
@@ -87,8 +87,8 @@ void kap_tags_unref(const struct kap_tags *t)
 {
     if (!t || t == kap_tags_empty)
         return;
-    if (atomic_fetch_sub_explicit(&counted(t)->refs, 1, memory_order_acq_rel) == 1)
-        kap_small_free(counted(t));
+    if (atomic_fetch_sub_explicit(&get_mutable(t)->refs, 1, memory_order_acq_rel) == 1)
+        kap_small_free(get_mutable(t));
 }
 
 const struct kap_str *kap_tags_get(const struct kap_tags *t, const struct kap_sym *key)

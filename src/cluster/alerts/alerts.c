@@ -15,14 +15,14 @@
 #include <assert.h>
 #include <pthread.h>
 
-static void settle(void *arg);
+static void run_due_work(void *arg);
 
-void kap_alerts_touch(struct kap_alerts *a)
+void kap_alerts_schedule_work(struct kap_alerts *a)
 {
-    if (a->touched || a->closed)
+    if (a->is_work_scheduled || a->is_closed)
         return;
-    a->touched = true;
-    kap_loop_post(a->opts.loop, settle, a);
+    a->is_work_scheduled = true;
+    kap_loop_post(a->opts.loop, run_due_work, a);
 }
 
 /* --- topic states in the format of the cluster and the store --- */
@@ -54,7 +54,7 @@ void alerts_topic_drop(void *ctx, struct kap_str topic)
 static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_alerts *a = ctx;
-    kap_replog_forget(a->delivery, topic, id);
+    kap_replog_forget(a->replog, topic, id);
     if (a->db)
         kap_alert_db_drop_state(a->db, topic, id);
 }
@@ -67,51 +67,51 @@ static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
 }
 
 /* The store is being read, so the history gets it by the queue, as a change without a topic. */
-static void on_past(void *ctx, const struct kap_event *ev)
+static void on_past_alert(void *ctx, const struct kap_event *ev)
 {
     const struct kap_alert_change c = { .alert = { .task = kap_sym_str(kap_sym(ev->task)), .time_ns = ev->time_ns },
                                         .is_stored = true };
     kap_alert_changes_add(((struct kap_alerts *)ctx)->changes, &c);
 }
 
-static bool all_delivered(void *ctx)
+static bool is_all_delivered(void *ctx)
 {
-    const struct kap_replog_stats stats = kap_replog_stats(((const struct kap_alerts *)ctx)->delivery);
+    const struct kap_replog_stats stats = kap_replog_stats(((const struct kap_alerts *)ctx)->replog);
     return stats.pending + stats.proposals + stats.busy == 0;
 }
 
 static void on_topic_deleted(void *ctx, struct kap_str topic)
 {
     struct kap_alerts *a = ctx;
-    kap_replog_drop_topic(a->delivery, topic);
-    kap_alerts_touch(a);
+    kap_replog_drop_topic(a->replog, topic);
+    kap_alerts_schedule_work(a);
 }
 
 /* --- the dispatcher --- */
 
-static void drop_answered(struct kap_alerts *a)
+static void release_processed(struct kap_alerts *a)
 {
-    for (size_t i = 0; i < a->nanswered; i++) {
-        kap_event_unref(a->answered[i].ev);
-        kap_free((void *)(uintptr_t)a->answered[i].error);
+    for (size_t i = 0; i < a->nprocessed; i++) {
+        kap_event_unref(a->processed[i].ev);
+        kap_free((void *)(uintptr_t)a->processed[i].error);
     }
-    a->nanswered = 0;
+    a->nprocessed = 0;
 }
 
 /* Passes on what the inputs since the last call have requested. */
 void alerts_dispatch_all(struct kap_alerts *a)
 {
-    if (a->dispatch && a->nplaces)
-        kap_dispatch_announce(a->dispatch, a->places, a->nplaces);
-    if (a->nplaces)
+    if (a->dispatch && a->nannouncements)
+        kap_dispatch_announce(a->dispatch, a->announcements, a->nannouncements);
+    if (a->nannouncements)
         kap_arena_reset(a->names);
-    a->nplaces = 0;
-    if (a->dispatch && (a->ndeliveries || a->nanswered))
-        kap_dispatch_send_all(a->dispatch, a->deliveries, a->ndeliveries, a->answered, a->nanswered);
+    a->nannouncements = 0;
+    if (a->dispatch && (a->ndeliveries || a->nprocessed))
+        kap_dispatch_send_all(a->dispatch, a->deliveries, a->ndeliveries, a->processed, a->nprocessed);
     for (size_t i = 0; i < a->ndeliveries; i++)
         kap_event_unref(a->deliveries[i].ev);
     a->ndeliveries = 0;
-    drop_answered(a);
+    release_processed(a);
 }
 
 /* --- tasks and handlers --- */
@@ -126,7 +126,7 @@ struct forget_call {
 static bool follows_leader(const struct kap_alerts *a)
 {
     struct kap_str leader;
-    return !kap_replog_decides(a->delivery) && kap_replog_view(a->delivery, &leader, 1) > 0;
+    return !kap_replog_may_decide(a->replog) && kap_replog_view(a->replog, &leader, 1) > 0;
 }
 
 static void forget_on_loop(void *arg)
@@ -170,7 +170,7 @@ static void forget_runs_on_loop(void *arg)
 {
     struct forget_runs_call *c = arg;
     struct kap_alerts *a = c->a;
-    if (a->closed || !a->tasks)
+    if (a->is_closed || !a->tasks)
         return;
     alerts_read_all(a); /* processes the last events of the run */
     const int64_t last_run_ns = c->use == KAP_TOPIC_CLOSED_ALONE ? INT64_MAX
@@ -194,18 +194,18 @@ void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap
         (void)kap_alerts_await_commands(a);
 }
 
-static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
+static void fill_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     struct kap_alerts *a = ctx;
     *ret = (struct kap_handler_env){ .hostname = a->opts.hostname,
                                      .server_id = kap_str(a->opts.identity->server_id),
                                      .cluster_id = kap_str(a->opts.identity->cluster_id),
-                                     .follows = !a->decides,
+                                     .is_follower = !a->is_deciding,
                                      .ctx = a,
                                      .publish = alerts_publish,
                                      .find_rule_facts = alerts_find_rule_facts };
     ret->api_url = kap_buf_str(&a->api_url);
-    alerts_links_env(a, type, ret);
+    alerts_links_fill_env(a, type, ret);
     const struct kap_config_root *root = kap_config_section(a->opts.config, "");
     for (size_t i = 0; i < root->disable_handlers.n; i++)
         ret->disabled |= kap_str_is(root->disable_handlers.v[i], type->kind);
@@ -214,7 +214,7 @@ static void handler_env(void *ctx, const struct kap_handler_type *type, struct k
                                           type->section, &ret->nconfigs);
 }
 
-void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *overrides)
+void kap_alerts_set_overrides(struct kap_alerts *a, const struct kap_overrides *overrides)
 {
     a->overrides = overrides;
 }
@@ -223,62 +223,62 @@ void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *over
 
 static void on_timer(uv_timer_t *timer)
 {
-    kap_alerts_touch(timer->data);
+    kap_alerts_schedule_work(timer->data);
 }
 
 static void finish_drain(struct kap_alerts *a)
 {
-    if (!a->drained)
+    if (!a->on_drained)
         return;
-    void (*drained)(void *) = a->drained;
-    a->drained = NULL;
+    void (*drained)(void *) = a->on_drained;
+    a->on_drained = NULL;
     uv_timer_stop(&a->drain_timer);
     kap_loop_post(a->opts.loop, drained, a->drained_ctx);
 }
 
-static void set_owners(struct kap_alerts *a)
+static void publish_view(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    const uint64_t views = kap_replog_stats(a->delivery).views; /* their numbers may be equal */
+    const uint64_t views = kap_replog_stats(a->replog).views; /* their numbers may be equal */
     if (views == a->shown_views)
         return;
     a->shown_views = views;
-    kap_cluster_set_owners(a->cluster, ids, kap_replog_view(a->delivery, ids, KAP_COUNT(ids)));
+    kap_cluster_set_alert_members(a->cluster, ids, kap_replog_view(a->replog, ids, KAP_COUNT(ids)));
 }
 
 /* The last member that stops publishes what `aggregate` handlers have collected. Until then the other members do. */
 static void finish_topics(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    if (!a->drained || a->finished || !kap_replog_stats(a->delivery).leads ||
-        kap_replog_view(a->delivery, ids, KAP_COUNT(ids)) > 1)
+    if (!a->on_drained || a->are_topics_finished || !kap_replog_stats(a->replog).leads ||
+        kap_replog_view(a->replog, ids, KAP_COUNT(ids)) > 1)
         return;
-    a->finished = true;
+    a->are_topics_finished = true;
     kap_topics_finish(a->topics);
 }
 
-static void settle(void *arg)
+static void run_due_work(void *arg)
 {
     struct kap_alerts *a = arg;
-    a->touched = false;
-    if (a->closed || !a->started)
+    a->is_work_scheduled = false;
+    if (a->is_closed || !a->is_started)
         return;
     const int64_t now = kap_clock_mono(a->opts.clock);
-    if (kap_replog_deadline(a->delivery) <= now) {
-        kap_replog_tick(a->delivery);
-        alerts_lease(a);
+    if (kap_replog_deadline(a->replog) <= now) {
+        kap_replog_tick(a->replog);
+        alerts_update_lease(a);
     }
-    if (kap_topics_next(a->topics) <= now)
+    if (kap_topics_get_next_tick(a->topics) <= now)
         kap_topics_tick(a->topics, now);
     finish_topics(a);
     const int64_t delayed = alerts_submit_delayed(a, now), later = KAP_MIN(alerts_reconcile(a, now), delayed);
     alerts_dispatch_all(a);
-    const int64_t released = alerts_limit_tasks(a, now);
-    set_owners(a);
-    if (a->drained && kap_replog_stats(a->delivery).busy == 0)
+    const int64_t backpressure_ns = alerts_limit_tasks(a, now);
+    publish_view(a);
+    if (a->on_drained && kap_replog_stats(a->replog).busy == 0)
         finish_drain(a);
-    int64_t deadline = KAP_MIN(kap_replog_deadline(a->delivery), KAP_MIN(kap_topics_next(a->topics), later));
-    deadline = KAP_MIN(deadline, released);
+    int64_t deadline = KAP_MIN(kap_replog_deadline(a->replog), KAP_MIN(kap_topics_get_next_tick(a->topics), later));
+    deadline = KAP_MIN(deadline, backpressure_ns);
     if (deadline == INT64_MAX) {
         uv_timer_stop(&a->timer);
         return;
@@ -289,7 +289,7 @@ static void settle(void *arg)
 
 /* --- life --- */
 
-static void on_foreseen(void *ctx, struct kap_str topic, const struct kap_handler *h, const char *why)
+static void on_precheck_warning(void *ctx, struct kap_str topic, const struct kap_handler *h, const char *why)
 {
     kap_log(KAP_LOG_WARN, "alert", why, kap_kv_n("topic", topic), kap_kv_n("handler", h->id));
 }
@@ -300,16 +300,16 @@ static void make_topics(struct kap_alerts *a, bool persist)
     const struct kap_topics_options options = {
         .types = kap_handler_types,
         .persist = persist,
-        .env = handler_env,
+        .env = fill_handler_env,
         .env_ctx = a,
-        .foreseen = on_foreseen,
+        .precheck_failed = on_precheck_warning,
         .clock = a->opts.clock,
         .store = { .ctx = a,
                    .delete_topic = on_topic_deleted,
-                   .forget = on_forgotten,
+                   .forget_state = on_forgotten,
                    .forget_handler = forget_handler,
-                   .past = on_past,
-                   .all_delivered = all_delivered },
+                   .report_old_alert = on_past_alert,
+                   .all_delivered = is_all_delivered },
         .forget_after_ns = alert->forget_after_ns,
         .driver = alerts_table_driver(a),
         .silences = a->silences,
@@ -320,10 +320,10 @@ static void make_topics(struct kap_alerts *a, bool persist)
                                                    .clock = a->opts.clock,
                                                    .seed = kap_random_system_seed(),
                                                    .done = alerts_on_outcomes,
-                                                   .tried = alerts_tried,
-                                                   .describe = alerts_describe,
+                                                   .on_attempt = alerts_record_attempt,
+                                                   .describe = alerts_describe_incidents,
                                                    .ctx = a,
-                                                   .confirm = true,
+                                                   .confirms_outcomes = true,
                                                    .single_messages = (unsigned)KAP_MIN(
                                                        KAP_MAX(alert->single_messages, 0), KAP_BURST_SINGLES),
                                                    .give_up_after_ns = alert->give_up_after_ns };
@@ -339,7 +339,7 @@ static void add_api_url(struct kap_alerts *a)
     if (http->bind_address.n > 0 && http->bind_address.p[0] != ':' && http->advertise_address.n == 0)
         kap_buf_add(&a->api_url, http->bind_address);
     else
-        kap_config_advertise(http->advertise_address, http->bind_address, a->opts.hostname, &a->api_url);
+        kap_config_advertised_address(http->advertise_address, http->bind_address, a->opts.hostname, &a->api_url);
     const size_t n = a->api_url.n;
     kap_buf_adds(&a->api_url, KAP_HTTP_BASE);
     a->console_url = a->links.consoles.n ? a->links.consoles.v[0] : kap_strn(a->api_url.p, n);
@@ -358,7 +358,7 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts)
     a->is_woken = true;
     a->names = kap_arena_new_small();
     kap_mutex_init(&a->lock, "alerts");
-    pthread_cond_init(&a->room, NULL);
+    pthread_cond_init(&a->progress, NULL);
     uv_timer_init(kap_loop_uv(opts->loop), &a->timer);
     uv_timer_init(kap_loop_uv(opts->loop), &a->drain_timer);
     a->timer.data = a->drain_timer.data = a;
@@ -374,16 +374,16 @@ enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err)
     a->silences = kap_silences_new();
     alerts_changes_new(a);
     make_topics(a, alert->persist_topics);
-    alerts_delivery_new(a);
-    return alerts_delivery_load(a, err);
+    alerts_replog_new(a);
+    return alerts_replog_load(a, err);
 }
 
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
 {
     a->cluster = cluster;
-    a->started = true;
+    a->is_started = true;
     a->is_woken = false;
-    kap_alerts_touch(a);
+    kap_alerts_schedule_work(a);
 }
 
 static void on_drain_timer(uv_timer_t *timer)
@@ -393,48 +393,48 @@ static void on_drain_timer(uv_timer_t *timer)
 
 void kap_alerts_detach(struct kap_alerts *a)
 {
-    kap_replog_detach(a->delivery);
+    kap_replog_detach(a->replog);
     kap_topics_drop_collected(a->topics);
-    a->standing = ALERTS_REMOVED;
-    kap_alerts_stay(a);
+    a->mode = ALERTS_REMOVED;
+    kap_alerts_resume(a);
 }
 
-static void begin_to_rest(void *arg)
+static void become_idle(void *arg)
 {
     struct kap_alerts *a = arg;
     alerts_read_all(a);
-    if (a->standing == ALERTS_REMOVED)
-        a->standing = ALERTS_RESTING;
+    if (a->mode == ALERTS_REMOVED)
+        a->mode = ALERTS_IDLE;
 }
 
 void kap_alerts_tasks_ended(struct kap_alerts *a)
 {
-    (void)kap_loop_call(a->opts.loop, begin_to_rest, a);
+    (void)kap_loop_call(a->opts.loop, become_idle, a);
 }
 
-void kap_alerts_stay(struct kap_alerts *a)
+void kap_alerts_resume(struct kap_alerts *a)
 {
-    kap_replog_stay(a->delivery);
-    kap_alerts_touch(a);
+    kap_replog_cancel_leave(a->replog);
+    kap_alerts_schedule_work(a);
 }
 
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx)
 {
     finish_drain(a); /* ends an earlier drain */
-    a->drained = done;
+    a->on_drained = done;
     a->drained_ctx = ctx;
-    a->finished = false;
+    a->are_topics_finished = false;
     alerts_read_all(a);
-    kap_replog_leave(a->delivery);
+    kap_replog_leave(a->replog);
     uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
-    kap_alerts_touch(a);
+    kap_alerts_schedule_work(a);
 }
 
 void kap_alerts_store(struct kap_alerts *a)
 {
     alerts_read_all(a);
-    if (a->delivery && a->db)
-        kap_replog_save(a->delivery);
+    if (a->replog && a->db)
+        kap_replog_save(a->replog);
 }
 
 void kap_alerts_flush(struct kap_alerts *a)
@@ -447,7 +447,7 @@ void kap_alerts_flush(struct kap_alerts *a)
 static void store_if_needed(void *alerts)
 {
     struct kap_alerts *a = alerts;
-    if (!a->closed && kap_replog_stats(a->delivery).will_store)
+    if (!a->is_closed && kap_replog_stats(a->replog).will_store)
         kap_alerts_store(a);
 }
 
@@ -457,29 +457,29 @@ void kap_alerts_await_stored(struct kap_alerts *a)
     struct kap_error ignored;
     (void)kap_alerts_await_logged(a);
     if (kap_loop_call(a->opts.loop, store_if_needed, a) && kap_alert_db_has_queued(a->db) &&
-        !kap_alert_db_failing(a->db))
+        !kap_alert_db_is_failing(a->db))
         (void)kap_alert_db_flush(a->db, &ignored);
 }
 
 void kap_alerts_close(struct kap_alerts *a)
 {
-    if (!a || a->closed)
+    if (!a || a->is_closed)
         return;
     kap_lock(&a->lock);
-    a->closed = true;
+    a->is_closed = true;
     a->is_woken = true;
-    a->decides = false;
+    a->is_deciding = false;
     a->tasks = NULL;
-    pthread_cond_broadcast(&a->room);
+    pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
     (void)alerts_submit_delayed(a, INT64_MAX);
     uv_close((uv_handle_t *)&a->timer, NULL);
     uv_close((uv_handle_t *)&a->drain_timer, NULL);
     if (a->dispatch)
         kap_dispatch_stop(a->dispatch);
-    if (a->delivery && a->db) {
+    if (a->replog && a->db) {
         alerts_read_outcomes(a);
-        kap_replog_save(a->delivery);
+        kap_replog_save(a->replog);
     }
     kap_dispatch_free(a->dispatch);
     a->dispatch = NULL;
@@ -498,25 +498,25 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_free(a->delayed.due_ns);
     kap_map_free(a->pending_topics);
     kap_free(a->deliveries);
-    kap_free(a->places);
+    kap_free(a->announcements);
     kap_arena_free(a->names);
-    kap_free(a->answered);
+    kap_free(a->processed);
     alerts_links_free(a);
-    kap_replog_free(a->delivery);
+    kap_replog_free(a->replog);
     kap_topics_free(a->topics);
     kap_failing_free(a->failing);
     kap_silences_free(a->silences);
     kap_dead_letters_free(a->dead_letters);
     kap_buf_done(&a->api_url);
-    kap_buf_done(&a->blob);
+    kap_buf_done(&a->encoded_row);
     kap_mutex_destroy(&a->lock);
-    pthread_cond_destroy(&a->room);
+    pthread_cond_destroy(&a->progress);
     kap_free(a);
 }
 
-struct kap_replog *kap_alerts_delivery(struct kap_alerts *a)
+struct kap_replog *kap_alerts_get_replog(struct kap_alerts *a)
 {
-    return a->delivery;
+    return a->replog;
 }
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a)
@@ -529,17 +529,17 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
     return a->silences;
 }
 
-void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
+void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
-    atomic_store(&a->members, n);
-    kap_replog_members(a->delivery, members, n);
-    alerts_links_members(a);
-    kap_alerts_touch(a);
+    atomic_store(&a->nmembers, n);
+    kap_replog_set_members(a->replog, members, n);
+    alerts_links_update_members(a);
+    kap_alerts_schedule_work(a);
 }
 
-void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
+void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
     alerts_read_inbox(a); /* the member that has loaded the state also needs the events from before */
-    kap_replog_message(a->delivery, member, bytes);
-    kap_alerts_touch(a);
+    kap_replog_receive(a->replog, member, bytes);
+    kap_alerts_schedule_work(a);
 }

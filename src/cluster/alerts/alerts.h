@@ -42,7 +42,7 @@ void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
 void kap_alerts_quarantine_changed(struct kap_alerts *a);
 /* Hands over pending deliveries to other members, then calls done(ctx), after for_ns at most. The loop's thread. */
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx);
-void kap_alerts_stay(struct kap_alerts *a); /* after a drain: the member stays in the cluster */
+void kap_alerts_resume(struct kap_alerts *a); /* after a drain: the member stays in the cluster */
 /* Waits until the log has the events that this member's tasks have raised so far. False: that takes too long. Any thread but the
  * loop's. */
 bool kap_alerts_await_logged(struct kap_alerts *a);
@@ -56,38 +56,38 @@ void kap_alerts_close(struct kap_alerts *a); /* timers; the loop's thread */
 void kap_alerts_free(struct kap_alerts *a);  /* after the loop has drained; NULL is fine */
 
 /* The configuration overrides for handlers. To be called before handlers are defined. Borrowed. */
-void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *overrides);
+void kap_alerts_set_overrides(struct kap_alerts *a, const struct kap_overrides *overrides);
 
 /* To be called before the start, when the tasks are loaded: events may be for handlers in the scripts of tasks that do
  * not run here. */
 struct kap_tasks;
-void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks);
+void kap_alerts_set_tasks(struct kap_alerts *a, struct kap_tasks *tasks);
 /* The tasks whose limits messages name. Set NULL before they are freed. */
 void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks);
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
 struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */
-bool kap_alerts_store_fails(void *alerts); /* the store cannot be written at present; any thread, cheap */
+bool kap_alerts_is_store_failing(void *alerts); /* the store cannot be written at present; any thread, cheap */
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
 struct kap_stored_silences; /* config/definitions/silences.h */
 /* The store in which the leader removes silences that end with their alerts, and acknowledges alerts that join an
  * acknowledged incident. NULL: stops that, and waits for a change in progress. To be called while the loop runs. */
-void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored);
+void kap_alerts_set_silence_store(struct kap_alerts *a, struct kap_stored_silences *stored);
 
 /* The users beside whom the keys of links in notifications are stored. NULL: notifications get no links to answer. */
 struct kap_users; /* config/definitions/users.h */
-void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users);
+void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users);
 
 /* For nodes, on any worker. Blocks while too many events are pending. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
 /* Passes a command (alerts/state/table.h) to the leader, after the events that this thread has collected. Does not block. */
-void kap_alerts_command(struct kap_alerts *a, struct kap_str command);
+void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
 /* While the bundle is open, events of this thread may be passed on in batches, the last one when the bundle is
  * closed. */
-void kap_alerts_bundle(struct kap_alerts *a, bool open);
+void kap_alerts_set_bundling(struct kap_alerts *a, bool open);
 
 /* Returns when the events that were collected so far are submitted. Any thread. */
-void kap_alerts_catch_up(struct kap_alerts *a);
+void kap_alerts_await_submitted(struct kap_alerts *a);
 /* Has the leader delete the alert state of a deleted task, whose last run began at `last_run_ns`. If this member has a leader, it
  * waits up to five seconds for the deletion, so that a new task with the same ID does not continue that state. Any thread but the
  * loop's. */
@@ -96,12 +96,13 @@ void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t l
 /* For the cluster, on the loop's thread. */
 void kap_alerts_detach(struct kap_alerts *a);      /* this member was removed: the others deliver pending events */
 void kap_alerts_tasks_ended(struct kap_alerts *a); /* after that; any thread but the loop's */
-void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
-/* The replicated log, which also has the input of the cluster. After an input to it, kap_alerts_touch() has it processed. */
-struct kap_replog *kap_alerts_delivery(struct kap_alerts *a);
-void kap_alerts_touch(struct kap_alerts *a);
-void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
+void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
+/* The replicated log, which also has the input of the cluster. After an input to it, kap_alerts_schedule_work() has it processed. */
+struct kap_replog *kap_alerts_get_replog(struct kap_alerts *a);
+void kap_alerts_schedule_work(struct kap_alerts *a);
+void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
 
-void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w); /* statistics; any thread but the loop's */
+void kap_alerts_write_stats(struct kap_alerts *a,
+                            struct kap_stat_writer *w); /* statistics; any thread but the loop's */
 
 #endif

@@ -89,10 +89,10 @@ enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, s
     return change_letter(&(struct letter_call){ .a = a, .id = id, .err = err });
 }
 
-bool kap_alerts_store_fails(void *alerts)
+bool kap_alerts_is_store_failing(void *alerts)
 {
     const struct kap_alerts *a = alerts;
-    return a->db && kap_alert_db_failing(a->db);
+    return a->db && kap_alert_db_is_failing(a->db);
 }
 
 struct stuck_call {
@@ -107,7 +107,7 @@ static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
     const int64_t now_ns = kap_clock_wall(call->a->opts.clock);
     int64_t since_ns = now_ns;
     /* Between two attempts the dispatcher does not have the event, and another member may have it. */
-    const size_t failing = s->failing_ns ? kap_failing_find(call->a->failing, s->topic, s->handler, now_ns, &since_ns)
+    const size_t failing = s->failing_ns ? kap_failing_count(call->a->failing, s->topic, s->handler, now_ns, &since_ns)
                                          : 0;
     const int64_t for_ns = KAP_MAX(s->stuck_ns, failing ? KAP_MIN(now_ns - since_ns, s->failing_ns) : 0);
     if (for_ns > 0)
@@ -128,7 +128,7 @@ void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, c
 
 struct stats {
     struct kap_alerts *a;
-    struct kap_replog_stats core;
+    struct kap_replog_stats replog;
     uint64_t silenced;
     size_t dead_letters;
 };
@@ -136,12 +136,12 @@ struct stats {
 static void stats_on_loop(void *arg)
 {
     struct stats *s = arg;
-    s->core = kap_replog_stats(s->a->delivery);
+    s->replog = kap_replog_stats(s->a->replog);
     s->silenced = s->a->silenced;
     s->dead_letters = kap_dead_letters_len(s->a->dead_letters);
 }
 
-static void write_handler(void *ctx, const struct kap_dispatch_stats *s)
+static void write_handler_stats(void *ctx, const struct kap_dispatch_stats *s)
 {
     struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *topic = kap_strndup(s->topic.p, s->topic.n);
@@ -153,11 +153,11 @@ static void write_handler(void *ctx, const struct kap_dispatch_stats *s)
     kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)s->sent);
     kap_stat(w, KAP_STAT_COUNTER, "retries", (int64_t)s->failed);
     kap_stat(w, KAP_STAT_COUNTER, "given_up", (int64_t)s->given_up);
-    kap_stat(w, KAP_STAT_GAUGE, "circuit_open", s->open);
+    kap_stat(w, KAP_STAT_GAUGE, "circuit_open", s->is_down);
     kap_stat_end(w);
 }
 
-void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w)
+void kap_alerts_write_stats(struct kap_alerts *a, struct kap_stat_writer *w)
 {
     struct stats s = { .a = a };
     if (!kap_loop_call(a->opts.loop, stats_on_loop, &s))
@@ -166,35 +166,35 @@ void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w)
         enum kap_stat_type type;
         const char *name;
         uint64_t value;
-    } figures[] = {
-        { KAP_STAT_GAUGE, "pending", s.core.pending },
-        { KAP_STAT_GAUGE, "pending_bytes", s.core.pending_bytes },
-        { KAP_STAT_GAUGE, "busy", s.core.busy },
-        { KAP_STAT_COUNTER, "submitted", s.core.submitted },
-        { KAP_STAT_COUNTER, "received", s.core.received },
-        { KAP_STAT_COUNTER, "accepted", s.core.counted },
-        { KAP_STAT_COUNTER, "merged", s.core.old },
-        { KAP_STAT_COUNTER, "delivered", s.core.delivered },
-        { KAP_STAT_COUNTER, "retries", s.core.failed },
-        { KAP_STAT_COUNTER, "gave_up", s.core.gave_up },
-        { KAP_STAT_COUNTER, "superseded", s.core.settled },
-        { KAP_STAT_COUNTER, "take_overs", s.core.take_overs },
-        { KAP_STAT_COUNTER, "hand_overs", s.core.hand_overs },
-        { KAP_STAT_COUNTER, "refused", s.core.refused },
-        { KAP_STAT_GAUGE, "held", s.core.proposals },
-        { KAP_STAT_COUNTER, "repeated", s.core.repeated },
-        { KAP_STAT_GAUGE, "leads", s.core.leads },
-        { KAP_STAT_GAUGE, "event_ids", s.core.states },
-        { KAP_STAT_GAUGE, "link_bytes", s.core.link_bytes },
-        { KAP_STAT_GAUGE, "view", s.core.view },
-        { KAP_STAT_GAUGE, "outbox_failing", kap_alert_db_failing(a->db) },
-        { KAP_STAT_GAUGE, "outbox_behind", s.core.will_store || kap_alert_db_has_queued(a->db) },
+    } metrics[] = {
+        { KAP_STAT_GAUGE, "pending", s.replog.pending },
+        { KAP_STAT_GAUGE, "pending_bytes", s.replog.pending_bytes },
+        { KAP_STAT_GAUGE, "busy", s.replog.busy },
+        { KAP_STAT_COUNTER, "submitted", s.replog.submitted },
+        { KAP_STAT_COUNTER, "received", s.replog.received },
+        { KAP_STAT_COUNTER, "accepted", s.replog.counted },
+        { KAP_STAT_COUNTER, "merged", s.replog.old },
+        { KAP_STAT_COUNTER, "delivered", s.replog.delivered },
+        { KAP_STAT_COUNTER, "retries", s.replog.failed },
+        { KAP_STAT_COUNTER, "gave_up", s.replog.gave_up },
+        { KAP_STAT_COUNTER, "superseded", s.replog.settled },
+        { KAP_STAT_COUNTER, "take_overs", s.replog.take_overs },
+        { KAP_STAT_COUNTER, "hand_overs", s.replog.hand_overs },
+        { KAP_STAT_COUNTER, "refused", s.replog.refused },
+        { KAP_STAT_GAUGE, "held", s.replog.proposals },
+        { KAP_STAT_COUNTER, "repeated", s.replog.repeated },
+        { KAP_STAT_GAUGE, "leads", s.replog.leads },
+        { KAP_STAT_GAUGE, "event_ids", s.replog.states },
+        { KAP_STAT_GAUGE, "link_bytes", s.replog.link_bytes },
+        { KAP_STAT_GAUGE, "view", s.replog.view },
+        { KAP_STAT_GAUGE, "outbox_failing", kap_alert_db_is_failing(a->db) },
+        { KAP_STAT_GAUGE, "outbox_behind", s.replog.will_store || kap_alert_db_has_queued(a->db) },
         { KAP_STAT_COUNTER, "silenced", s.silenced },
         { KAP_STAT_GAUGE, "dead_letters", s.dead_letters },
     };
     kap_stat_begin(w, "kapacitor_alerts", NULL);
-    for (size_t i = 0; i < KAP_COUNT(figures); i++)
-        kap_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
+    for (size_t i = 0; i < KAP_COUNT(metrics); i++)
+        kap_stat(w, metrics[i].type, metrics[i].name, (int64_t)metrics[i].value);
     kap_stat_end(w);
-    kap_dispatch_each_stats(a->dispatch, write_handler, w);
+    kap_dispatch_each_stats(a->dispatch, write_handler_stats, w);
 }

@@ -8,58 +8,59 @@
 
 enum { SWEEP_MS = 5000 }; /* a silence may name an alert that never changes again */
 
-static void changed(void *ctx, const struct kap_alert_change *c)
+static void on_change(void *ctx, const struct kap_alert_change *c)
 {
     const struct kap_alerts *a = ctx;
     if (c->result.handler)
         kap_history_report_result(a->opts.history, c->alert.id, &c->result);
     else
-        kap_history_add_change(a->opts.history, &c->alert, c->is_held, c->is_stored);
+        kap_history_add_change(a->opts.history, &c->alert, c->is_muted, c->is_stored);
 }
 
 /* --- alerts that join an acknowledged incident --- */
 
-struct cover {
-    struct cover *next;
+struct incident_ack {
+    struct incident_ack *next;
     struct kap_arena *arena;
     struct kap_row_name row;
     struct kap_str by, note;
     int64_t expires_ns;
 };
 
-void alerts_cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns)
+void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
+                               int64_t expires_ns)
 {
     struct kap_alerts *a = ctx;
     struct kap_arena *arena = kap_arena_new_small();
-    struct cover *c = KAP_ARENA_NEW(arena, struct cover);
-    *c = (struct cover){ NULL,
-                         arena,
-                         { row.topic, kap_arena_str(arena, row.id) },
-                         kap_arena_str(arena, by),
-                         kap_arena_str(arena, note),
-                         expires_ns };
+    struct incident_ack *c = KAP_ARENA_NEW(arena, struct incident_ack);
+    *c = (struct incident_ack){ NULL,
+                                arena,
+                                { row.topic, kap_arena_str(arena, row.id) },
+                                kap_arena_str(arena, by),
+                                kap_arena_str(arena, note),
+                                expires_ns };
     kap_lock(&a->lock);
-    c->next = a->covers;
-    a->covers = c;
+    c->next = a->incident_acks;
+    a->incident_acks = c;
     kap_unlock(&a->lock);
     kap_alert_changes_wake(a->changes);
 }
 
 /* If this fails, the escalation of the alert continues. */
-static void acknowledge(struct kap_alerts *a, const struct cover *c, const struct kap_listed_alert *alert)
+static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c, const struct kap_listed_alert *alert)
 {
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
     struct kap_silence s;
     struct kap_error err;
     json_t *entries = json_array();
-    kap_listed_alert_name(alert, (struct kap_silence_alert){ .covers_incident = true }, entries);
+    kap_listed_alert_add_to_silence(alert, (struct kap_silence_alert){ .covers_incident = true }, entries);
     json_t *json = json_pack("{s:s, s:s, s:s%, s:s%, s:o}", "kind", "on-it", "until", "ok", "author", c->by.p, c->by.n,
                              "comment", c->note.p, c->note.n, "alerts", entries);
     enum kap_status status = kap_silence_read(json, now_ns, &s, &err);
     json_decref(json);
     s.expires_ns = c->expires_ns;
     if (status == KAP_OK)
-        status = kap_stored_silences_put(a->stored, &s, now_ns, &err);
+        status = kap_stored_silences_put(a->stored_silences, &s, now_ns, &err);
     if (status != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "cannot acknowledge an alert that has joined an incident",
                       kap_kv_n("id", c->row.id), kap_kv_s("err", err.msg));
@@ -68,13 +69,13 @@ static void acknowledge(struct kap_alerts *a, const struct cover *c, const struc
 static void acknowledge_all(struct kap_alerts *a, bool can_store)
 {
     kap_lock(&a->lock);
-    struct cover *first = KAP_STEAL(a->covers);
+    struct incident_ack *first = KAP_STEAL(a->incident_acks);
     kap_unlock(&a->lock);
     struct kap_listing *listing = first && can_store ? kap_listing_new(a->topics) : NULL;
-    for (struct cover *c = first, *next; c; c = next) {
+    for (struct incident_ack *c = first, *next; c; c = next) {
         const struct kap_listed_alert *alert = listing ? kap_listing_find(listing, c->row.topic, c->row.id) : NULL;
         if (alert && !alert->ended_ns)
-            acknowledge(a, c, alert);
+            acknowledge_alert(a, c, alert);
         next = c->next;
         kap_arena_free(c->arena);
     }
@@ -83,28 +84,29 @@ static void acknowledge_all(struct kap_alerts *a, bool can_store)
 
 /* --- the thread --- */
 
-static bool has_ended(void *ctx, const struct kap_silence *s)
+static bool has_silence_ended(void *ctx, const struct kap_silence *s)
 {
-    return kap_topics_have_ended(ctx, s);
+    return kap_topics_is_silence_over(ctx, s);
 }
 
 /* 0: never */
-static int64_t earlier(int64_t a, int64_t b)
+static int64_t get_earlier_delay(int64_t a, int64_t b)
 {
     return a && b ? KAP_MIN(a, b) : a + b;
 }
 
 /* It waits for the loop, so the loop must not take stored_lock while it runs. */
-static int64_t settled(void *ctx)
+static int64_t on_changes_done(void *ctx)
 {
     struct kap_alerts *a = ctx;
     int64_t again_ms = kap_history_flush(a->opts.history);
     kap_lock(&a->stored_lock);
-    acknowledge_all(a, a->stored != NULL);
-    if (a->stored && a->decides && kap_stored_silences_sweep(a->stored, has_ended, a->topics) > 0)
-        again_ms = earlier(again_ms, SWEEP_MS);
-    if (a->stored)
-        again_ms = earlier(again_ms, alerts_links_store(a));
+    acknowledge_all(a, a->stored_silences != NULL);
+    if (a->stored_silences && a->is_deciding &&
+        kap_stored_silences_sweep(a->stored_silences, has_silence_ended, a->topics) > 0)
+        again_ms = get_earlier_delay(again_ms, SWEEP_MS);
+    if (a->stored_silences)
+        again_ms = get_earlier_delay(again_ms, alerts_links_store(a));
     kap_unlock(&a->stored_lock);
     return again_ms;
 }
@@ -112,7 +114,7 @@ static int64_t settled(void *ctx)
 void alerts_changes_new(struct kap_alerts *a)
 {
     kap_mutex_init(&a->stored_lock, "alerts/alerts_changes:stored");
-    a->changes = kap_alert_changes_new(&(struct kap_alert_changes_options){ a, changed, settled });
+    a->changes = kap_alert_changes_new(&(struct kap_alert_changes_options){ a, on_change, on_changes_done });
 }
 
 void alerts_changes_free(struct kap_alerts *a)
@@ -121,17 +123,17 @@ void alerts_changes_free(struct kap_alerts *a)
     acknowledge_all(a, false);
 }
 
-void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored)
+void kap_alerts_set_silence_store(struct kap_alerts *a, struct kap_stored_silences *stored)
 {
     kap_lock(&a->stored_lock);
-    a->stored = stored;
+    a->stored_silences = stored;
     kap_unlock(&a->stored_lock);
 }
 
 /* --- on threads of the dispatcher --- */
 
 /* The history of each alert shows the message of its group. */
-static void record_group_attempt(struct kap_history *history, struct kap_dispatch_try t,
+static void record_group_attempt(struct kap_history *history, struct kap_dispatch_attempt t,
                                  const struct kap_dispatch_outcome *o)
 {
     const size_t n = o->ev->nrows;
@@ -155,17 +157,17 @@ static void record_group_attempt(struct kap_history *history, struct kap_dispatc
     kap_history_add_attempt(history, &t);
 }
 
-void alerts_tried(void *ctx, const struct kap_dispatch_try *t)
+void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
 {
     struct kap_alerts *a = ctx;
-    struct kap_dispatch_try rest = *t;
+    struct kap_dispatch_attempt rest = *t;
     for (; rest.n && kap_event_is_group(rest.outcomes->ev); rest.outcomes++, rest.n--)
         record_group_attempt(a->opts.history, *t, rest.outcomes);
     kap_history_add_attempt(a->opts.history, &rest);
     kap_alert_changes_wake(a->changes); /* to write the history, and a new key of links */
 }
 
-bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
+bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     const struct kap_alerts *a = ctx;
     return kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, out);

@@ -36,34 +36,34 @@ struct inbox {
     struct command *commands, *last_command;
     struct kap_dispatch_outcome *outcomes; /* with references and copies of errors */
     size_t noutcomes, outcomes_cap;
-    bool posted;
+    bool is_posted;
 };
 
 struct kap_alerts {
     struct kap_alerts_options opts;
     const struct kap_overrides *overrides; /* NULL until the definitions can be read */
     struct kap_cluster *cluster;
-    _Atomic size_t members; /* including this one */
+    _Atomic size_t nmembers; /* including this one */
     struct kap_alert_db *db;
     struct kap_topics *topics;
     struct kap_silences *silences;
     struct kap_alert_changes *changes;
-    kap_mutex stored_lock;              /* for the next two members */
-    struct kap_stored_silences *stored; /* NULL: silences are not removed */
+    kap_mutex stored_lock;                       /* for the next two members */
+    struct kap_stored_silences *stored_silences; /* NULL: silences are not removed */
     /* After its removal from a cluster, the alerts of this member are those of the others. It drops events until its
      * tasks are disabled, and reviews no row until it has new alerts, or has merged its rows with those of other members. */
-    enum { ALERTS_OWN, ALERTS_REMOVED, ALERTS_RESTING } standing;
-    _Atomic bool decides;  /* kap_replog_decides() */
-    _Atomic bool is_woken; /* for the table, or it cannot be any more */
-    struct cover *covers;  /* see alerts_changes.c; guarded by `lock` */
+    enum { ALERTS_ACTIVE, ALERTS_REMOVED, ALERTS_IDLE } mode;
+    _Atomic bool is_deciding;           /* kap_replog_may_decide() */
+    _Atomic bool is_woken;              /* for the table, or it cannot be any more */
+    struct incident_ack *incident_acks; /* see alerts_changes.c; guarded by `lock` */
     struct kap_failing *failing;
     uint64_t silenced;
-    struct kap_replog *delivery;
+    struct kap_replog *replog;
     uint64_t shown_views; /* number of views when the cluster was last given the present one */
     struct kap_dispatch *dispatch;
     struct kap_dead_letters *dead_letters;
     uv_timer_t timer, drain_timer;
-    bool touched, loaded, started, closed;
+    bool is_work_scheduled, is_loaded, is_started, is_closed;
     struct kap_tasks *tasks;        /* tasks with handlers in their scripts; NULL: not set yet */
     struct kap_map *pending_topics; /* topics of events that were pending at the start; NULL: none */
     struct kap_buf api_url;
@@ -72,11 +72,11 @@ struct kap_alerts {
         struct kap_arena *arena;
         struct kap_strings consoles;
         _Atomic unsigned down; /* bits of consoles whose member does not run */
-        bool has_answers;
+        bool has_action_links;
         kap_mutex lock;          /* of `users`, which stored_lock guards as well */
         struct kap_users *users; /* who has the keys of links; NULL: there are none */
         _Atomic bool has_new_key;
-        int64_t again_ns; /* monotonic: when to store it */
+        int64_t retry_ns; /* monotonic: when to store it */
     } links;
     struct {
         kap_mutex lock;          /* Held while a thread that sends reads `tasks`. */
@@ -87,24 +87,24 @@ struct kap_alerts {
         struct events events;
         int64_t *due_ns; /* monotonic: for each of them, from `first` on */
         size_t first, cap;
-    } delayed;               /* see alerts_inbox.c */
-    struct old_records *old; /* see alerts_upgrade.c; NULL: there are none */
-    struct kap_buf blob;     /* the encoded event, for the call */
-    void (*drained)(void *ctx);
+    } delayed;                       /* see alerts_inbox.c */
+    struct old_records *old_records; /* see alerts_upgrade.c; NULL: there are none */
+    struct kap_buf encoded_row;      /* the encoded event, for the call */
+    void (*on_drained)(void *ctx);
     void *drained_ctx;
-    bool finished; /* what internal handlers had collected was published since the drain began */
+    bool are_topics_finished; /* what internal handlers had collected was published since the drain began */
     struct kap_dispatch_delivery *deliveries; /* for the dispatcher, with references */
     size_t ndeliveries, deliveries_cap;
-    struct kap_dispatch_place *places; /* positions to announce to it before; names are in the arena */
-    size_t nplaces, places_cap;
+    struct kap_dispatch_position *announcements; /* positions to announce to it before; names are in the arena */
+    size_t nannouncements, announcements_cap;
     struct kap_arena *names;
-    struct kap_dispatch_outcome *answered; /* processed outcomes that have to be confirmed */
-    size_t nanswered, answered_cap;
+    struct kap_dispatch_outcome *processed; /* processed outcomes that have to be confirmed */
+    size_t nprocessed, processed_cap;
     kap_mutex lock; /* guards the inbox */
-    pthread_cond_t room;
+    pthread_cond_t progress;
     struct inbox inbox;
-    uint64_t commanded, executed; /* numbers of this member's commands */
-    bool blocks_tasks;            /* the inbox takes no events of tasks */
+    uint64_t last_sent_command, last_executed_command; /* numbers of this member's commands */
+    bool blocks_tasks;                                 /* the inbox takes no events of tasks */
     struct backpressure {
         bool outbox_is_full, is_at_risk;
         struct kap_backlog backlog;
@@ -123,11 +123,11 @@ void alerts_read_outcomes(struct kap_alerts *a);
 void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n); /* any thread */
 void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev);
 int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns); /* returns when the next one is due */
-void alerts_executed(void *ctx, uint64_t number);
+void alerts_on_executed(void *ctx, uint64_t number);
 
 /* alerts_table.c */
 struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a);
-void alerts_execute(struct kap_alerts *a); /* the commands that this member has got as the leader */
+void alerts_execute_commands(struct kap_alerts *a); /* the commands that this member has got as the leader */
 int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns); /* returns when to call it again */
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
 
@@ -137,35 +137,36 @@ int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 /* alerts_changes.c */
 void alerts_changes_new(struct kap_alerts *a);
 void alerts_changes_free(struct kap_alerts *a);
-void alerts_cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns);
-void alerts_tried(void *ctx, const struct kap_dispatch_try *t);
-bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
+void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
+                               int64_t expires_ns);
+void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t);
+bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
 /* alerts_links.c */
 void alerts_links_new(struct kap_alerts *a);
 void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
 void alerts_links_free(struct kap_alerts *a);
-void alerts_links_members(struct kap_alerts *a); /* members have failed or returned */
-void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret);
+void alerts_links_update_members(struct kap_alerts *a); /* members have failed or returned */
+void alerts_links_fill_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret);
 /* Stores new keys, with stored_lock held. Returns in how many milliseconds to call it again; 0: not by itself. */
 int64_t alerts_links_store(struct kap_alerts *a);
 
 /* alerts_remote_handlers.c: notes an event that was read from the outbox, in binary form. */
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed);
 /* Finds the handlers in the script of a task that does not run here. */
-enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
-void alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev); /* if its topic lacks them */
+enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
+void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev); /* if its topic lacks them */
 
 /* alerts_upgrade.c */
-bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str blob);
+bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str encoded);
 void alerts_convert_old(struct kap_alerts *a); /* when all states are loaded */
 
 /* alerts_replog.c */
-void alerts_delivery_new(struct kap_alerts *a);
-enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err);
-struct kap_replog_event alerts_delivery_event(struct kap_event *ev); /* takes the reference */
+void alerts_replog_new(struct kap_alerts *a);
+enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err);
+struct kap_replog_event alerts_replog_make_event(struct kap_event *ev); /* takes the reference */
 /* Takes no reference. */
-void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev);
-void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
-void alerts_lease(struct kap_alerts *a); /* passes the lease to the dispatcher */
+void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev);
+void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
+void alerts_update_lease(struct kap_alerts *a); /* passes the lease to the dispatcher */
 
 #endif

@@ -7,16 +7,16 @@
 #include "base/prefetch.h"
 #include "base/mem.h"
 
-#define ON_THE_WAY_MAX 128     /* most events queued for the loop, which processes them within milliseconds */
-#define BUNDLE 128             /* events that a worker passes on at a time */
-#define COMMAND_NS (5 * KAP_S) /* how long a request waits for the leader */
+#define INBOX_EVENTS_MAX 128       /* most events queued for the loop, which processes them within milliseconds */
+#define BUNDLE_EVENTS 128          /* events that a worker passes on at a time */
+#define LEADER_WAIT_NS (5 * KAP_S) /* how long a request waits for the leader */
 
 /* With the lock held. */
 static void post_inbox(struct kap_alerts *a)
 {
-    if (a->inbox.posted)
+    if (a->inbox.is_posted)
         return;
-    a->inbox.posted = true;
+    a->inbox.is_posted = true;
     kap_loop_post(a->opts.loop, alerts_read_inbox, a);
 }
 
@@ -33,9 +33,9 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP)
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
-    if (o->verdict == KAP_RETRY && kap_replog_decides(a->delivery)) /* other results come from the log */
+    if (o->verdict == KAP_RETRY && kap_replog_may_decide(a->replog)) /* other results come from the log */
         kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);
-    alerts_delivery_outcome(a, o);
+    alerts_replog_report_outcome(a, o);
 }
 
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
@@ -45,10 +45,10 @@ static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outc
     } else if (a->dispatch && o->verdict == KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
         kap_command_replayed(o->ev, o->handler, &command);
-        (void)kap_replog_command(a->delivery, kap_buf_str(&command));
+        (void)kap_replog_send_command(a->replog, kap_buf_str(&command));
     }
-    KAP_GROW(a->answered, a->answered_cap, a->nanswered + 1);
-    a->answered[a->nanswered++] = *o;
+    KAP_GROW(a->processed, a->processed_cap, a->nprocessed + 1);
+    a->processed[a->nprocessed++] = *o;
 }
 
 /* Called on a thread of the dispatcher. */
@@ -72,16 +72,16 @@ void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, 
 /* Processes and frees the outcomes. */
 static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *outcomes, size_t n)
 {
-    kap_clock_hold();
+    kap_clock_freeze();
     for (size_t i = 0; i < n; i++) {
         if (i + 1 < n)
             kap_prefetch_for_write(outcomes[i + 1].ev);
         process_outcome(a, &outcomes[i]);
     }
-    kap_clock_let_go();
+    kap_clock_unfreeze();
     kap_free(outcomes);
-    if (n && !a->closed)
-        kap_replog_tick(a->delivery); /* starts deliveries that waited for these outcomes */
+    if (n && !a->is_closed)
+        kap_replog_tick(a->replog); /* starts deliveries that waited for these outcomes */
     alerts_dispatch_all(a);
 }
 
@@ -125,8 +125,8 @@ static void submit_first_delayed(struct kap_alerts *a)
         memmove(d->due_ns, d->due_ns + d->first, d->events.n * sizeof *d->due_ns);
         d->first = 0;
     }
-    if (!a->closed)
-        alerts_delivery_submit(a, ev);
+    if (!a->is_closed)
+        alerts_replog_submit(a, ev);
     kap_event_unref(ev);
 }
 
@@ -140,54 +140,54 @@ int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns)
 
 /* The tasks of an inhibitor and of the alerts that it inhibits run side by side, on the same data. So events with a category
  * wait for a moment, in which an inhibitor of the same or an earlier data time overtakes them. */
-static void submit(struct kap_alerts *a, struct kap_event *ev)
+static void submit_or_delay(struct kap_alerts *a, struct kap_event *ev)
 {
     struct delayed *d = &a->delayed;
     const bool inhibits = (d->events.n || ev->category.n) && ev->rule && kap_rule_read(ev->rule).inhibits.n;
-    if (ev->category.n && !inhibits && !ev->published && !ev->replayed && !a->drained) {
+    if (ev->category.n && !inhibits && !ev->publish_count && !ev->is_replayed && !a->on_drained) {
         KAP_GROW(d->due_ns, d->cap, d->first + d->events.n + 1);
-        d->due_ns[d->first + d->events.n] = kap_clock_mono(a->opts.clock) + KAP_INHIBITOR_NS;
+        d->due_ns[d->first + d->events.n] = kap_clock_mono(a->opts.clock) + KAP_INHIBITOR_WAIT_NS;
         events_add(&d->events, ev);
         return;
     }
     while (inhibits && d->events.n && d->events.first->time_ns < ev->time_ns)
         submit_first_delayed(a);
-    alerts_delivery_submit(a, ev);
+    alerts_replog_submit(a, ev);
 }
 
 static void pass_command(struct kap_alerts *a, const struct command *c)
 {
     if (c->is_of_node)
         (void)alerts_submit_delayed(a, INT64_MAX);
-    const uint64_t number = kap_replog_command(a->delivery, kap_strn(c->bytes, c->n));
+    const uint64_t number = kap_replog_send_command(a->replog, kap_strn(c->bytes, c->n));
     if (number == 0)
         kap_log_often(KAP_LOG_ERROR, "alert", "a posted alert or a request was lost: too many wait for the leader");
-    a->commanded = number ? number : UINT64_MAX;
-    if (a->started)
-        alerts_execute(a);
+    a->last_sent_command = number ? number : UINT64_MAX;
+    if (a->is_started)
+        alerts_execute_commands(a);
 }
 
 /* Processes both in their order, and frees them. */
 static void process_events(struct kap_alerts *a, struct kap_event *ev, struct command *c)
 {
-    kap_clock_hold();
+    kap_clock_freeze();
     for (size_t i = 0; ev || c; i++) {
         while (c && c->after == i) {
             struct command *next = c->next;
-            if (!a->closed)
+            if (!a->is_closed)
                 pass_command(a, c);
             kap_free(c);
             c = next;
         }
         struct kap_event *next = ev ? ev->next : NULL;
         if (next)
-            kap_event_expect(next);
-        if (ev && !a->closed)
-            submit(a, ev);
+            kap_event_prefetch(next);
+        if (ev && !a->is_closed)
+            submit_or_delay(a, ev);
         kap_event_unref(ev);
         ev = next;
     }
-    kap_clock_let_go();
+    kap_clock_unfreeze();
 }
 
 void alerts_read_inbox(void *arg)
@@ -196,12 +196,12 @@ void alerts_read_inbox(void *arg)
     kap_lock(&a->lock);
     const struct inbox in = a->inbox;
     a->inbox = (struct inbox){ 0 };
-    if (in.events.n >= ON_THE_WAY_MAX)
-        pthread_cond_broadcast(&a->room);
+    if (in.events.n >= INBOX_EVENTS_MAX)
+        pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
     process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
     process_events(a, in.events.first, in.commands);
-    kap_alerts_touch(a);
+    kap_alerts_schedule_work(a);
 }
 
 void alerts_read_all(void *alerts)
@@ -217,8 +217,8 @@ static void queue_events(struct kap_alerts *a, struct events *from, bool may_wai
 {
     kap_lock(&a->lock);
     struct events *to = &a->inbox.events;
-    while (may_wait && (to->n >= ON_THE_WAY_MAX || a->blocks_tasks) && !a->closed)
-        kap_cond_wait(&a->room, &a->lock);
+    while (may_wait && (to->n >= INBOX_EVENTS_MAX || a->blocks_tasks) && !a->is_closed)
+        kap_cond_wait(&a->progress, &a->lock);
     if (to->n)
         to->last->next = from->first;
     else
@@ -232,20 +232,20 @@ static void queue_events(struct kap_alerts *a, struct events *from, bool may_wai
 
 /* Events that this worker has collected while it processes one message. */
 static _Thread_local struct bundle {
-    bool open;
+    bool is_open;
     struct events events;
 } bundle;
 
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev)
 {
     events_add(&bundle.events, ev);
-    if (!bundle.open || bundle.events.n >= BUNDLE)
+    if (!bundle.is_open || bundle.events.n >= BUNDLE_EVENTS)
         queue_events(a, &bundle.events, true);
 }
 
-void kap_alerts_bundle(struct kap_alerts *a, bool open)
+void kap_alerts_set_bundling(struct kap_alerts *a, bool open)
 {
-    bundle.open = open;
+    bundle.is_open = open;
     if (!open && bundle.events.n)
         queue_events(a, &bundle.events, true);
 }
@@ -261,7 +261,7 @@ void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev)
     kap_event_unref(derived);
 }
 
-void kap_alerts_catch_up(struct kap_alerts *a)
+void kap_alerts_await_submitted(struct kap_alerts *a)
 {
     kap_loop_call(a->opts.loop, alerts_read_all, a);
 }
@@ -284,17 +284,17 @@ static void queue_command(struct kap_alerts *a, struct kap_str command, bool is_
     kap_unlock(&a->lock);
 }
 
-void kap_alerts_command(struct kap_alerts *a, struct kap_str command)
+void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command)
 {
     queue_command(a, command, true);
 }
 
-void alerts_executed(void *ctx, uint64_t number)
+void alerts_on_executed(void *ctx, uint64_t number)
 {
     struct kap_alerts *a = ctx;
     kap_lock(&a->lock);
-    a->executed = number;
-    pthread_cond_broadcast(&a->room);
+    a->last_executed_command = number;
+    pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
 }
 
@@ -303,45 +303,45 @@ struct awaited {
     uint64_t number;
 };
 
-static void number_commands(void *arg)
+static void select_last_command(void *arg)
 {
     struct awaited *w = arg;
     alerts_read_inbox(w->a);
-    w->number = w->a->commanded;
+    w->number = w->a->last_sent_command;
 }
 
-static void number_events(void *arg)
+static void select_event_flush(void *arg)
 {
     struct awaited *w = arg;
     alerts_read_inbox(w->a);
-    if (!w->a->closed)
-        w->number = kap_replog_flush(w->a->delivery);
-    kap_alerts_touch(w->a);
+    if (!w->a->is_closed)
+        w->number = kap_replog_flush(w->a->replog);
+    kap_alerts_schedule_work(w->a);
 }
 
 static bool await_leader(struct kap_alerts *a, void (*set_number)(void *awaited))
 {
     struct awaited w = { a, UINT64_MAX };
-    const int64_t until_ns = kap_clock_mono(a->opts.clock) + COMMAND_NS;
+    const int64_t until_ns = kap_clock_mono(a->opts.clock) + LEADER_WAIT_NS;
     if (!kap_loop_call(a->opts.loop, set_number, &w))
         return false;
     kap_lock(&a->lock);
-    for (int64_t left_ns = COMMAND_NS; a->executed < w.number && !a->closed && left_ns > 0;
+    for (int64_t left_ns = LEADER_WAIT_NS; a->last_executed_command < w.number && !a->is_closed && left_ns > 0;
          left_ns = until_ns - kap_clock_mono(a->opts.clock))
-        (void)kap_cond_wait_for(&a->room, &a->lock, left_ns);
-    const bool are_executed = a->executed >= w.number;
+        (void)kap_cond_wait_for(&a->progress, &a->lock, left_ns);
+    const bool are_executed = a->last_executed_command >= w.number;
     kap_unlock(&a->lock);
     return are_executed;
 }
 
 bool kap_alerts_await_commands(struct kap_alerts *a)
 {
-    return await_leader(a, number_commands);
+    return await_leader(a, select_last_command);
 }
 
 bool kap_alerts_await_logged(struct kap_alerts *a)
 {
-    return await_leader(a, number_events);
+    return await_leader(a, select_event_flush);
 }
 
 void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command)

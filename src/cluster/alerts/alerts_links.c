@@ -9,7 +9,7 @@
 #include "config/definitions/action_links.h"
 #include "tasks/rule_facts.h"
 
-#define AGAIN_NS KAP_MINUTE /* after the store has refused a key */
+#define STORE_RETRY_NS KAP_MINUTE /* after the store has refused a key */
 
 void alerts_links_new(struct kap_alerts *a)
 {
@@ -19,7 +19,7 @@ void alerts_links_new(struct kap_alerts *a)
     kap_mutex_init(&a->scripts.lock, "alerts/alerts_links:scripts");
     a->links.arena = kap_arena_new_small();
     a->links.consoles = kap_console_urls(http->console_url, a->links.arena);
-    a->links.has_answers = alert->answer_links;
+    a->links.has_action_links = alert->answer_links;
 }
 
 void alerts_links_free(struct kap_alerts *a)
@@ -31,7 +31,7 @@ void alerts_links_free(struct kap_alerts *a)
     kap_mutex_destroy(&a->scripts.lock);
 }
 
-void alerts_links_members(struct kap_alerts *a)
+void alerts_links_update_members(struct kap_alerts *a)
 {
     unsigned down = 0;
     for (size_t i = 0; i < a->links.consoles.n && a->cluster; i++)
@@ -65,21 +65,21 @@ static bool make_token(void *ctx, const struct kap_link_env *links, const struct
 {
     struct kap_alerts *a = ctx;
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
-    struct kap_action_link answer = { .receiver = kap_action_link_receiver(links->handler),
-                                      .covers_incident = links->is_incident };
+    struct kap_action_link link = { .receiver = kap_action_link_receiver(links->handler),
+                                    .covers_incident = links->is_incident };
     kap_lock(&a->links.lock);
     struct kap_users *users = links->handler.n ? a->links.users : NULL;
     if (users) {
-        answer.alert = kap_action_link_alert(ev->topic, ev->id);
-        answer.state = kap_action_link_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
-        if (!kap_action_link_sign(users, &answer, now_ns / KAP_S, ret))
+        link.alert = kap_action_link_alert(ev->topic, ev->id);
+        link.state = kap_action_link_get_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
+        if (!kap_action_link_sign(users, &link, now_ns / KAP_S, ret))
             a->links.has_new_key = true;
     }
     kap_unlock(&a->links.lock);
     return users != NULL;
 }
 
-void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret)
+void alerts_links_fill_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     const unsigned down = atomic_load(&a->links.down);
     const bool for_people = type->deliver == KAP_DELIVER_NEWEST;
@@ -88,9 +88,9 @@ void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type,
         if (!(down >> i & 1))
             ret->console_url = a->links.consoles.v[i];
     ret->links = (struct kap_link_env){ .consoles = a->links.consoles,
-                                        .down = down,
+                                        .down_mask = down,
                                         .handler = KAP_STR(""),
-                                        .token = for_people && a->links.has_answers ? make_token : NULL };
+                                        .token = for_people && a->links.has_action_links ? make_token : NULL };
 }
 
 /* Waits for the store. */
@@ -100,19 +100,19 @@ int64_t alerts_links_store(struct kap_alerts *a)
     struct kap_error err;
     if (!a->links.has_new_key || !a->links.users)
         return 0;
-    if (now_ns < a->links.again_ns)
-        return (a->links.again_ns - now_ns) / KAP_MS + 1;
+    if (now_ns < a->links.retry_ns)
+        return (a->links.retry_ns - now_ns) / KAP_MS + 1;
     a->links.has_new_key = false;
     if (kap_action_link_keys_store(a->links.users, kap_clock_wall(a->opts.clock) / KAP_S, &err) == KAP_OK)
         return 0;
     kap_log(KAP_LOG_WARN, "alert", "links in notifications work on this member only: the store refuses their key",
             kap_kv_s("err", err.msg));
     a->links.has_new_key = true;
-    a->links.again_ns = now_ns + AGAIN_NS;
-    return AGAIN_NS / KAP_MS;
+    a->links.retry_ns = now_ns + STORE_RETRY_NS;
+    return STORE_RETRY_NS / KAP_MS;
 }
 
-void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users)
+void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users)
 {
     kap_lock(&a->stored_lock); /* a key may be about to be stored */
     kap_lock(&a->links.lock);

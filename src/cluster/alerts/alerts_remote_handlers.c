@@ -11,7 +11,7 @@
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
 {
     struct kap_str topic;
-    if (!kap_event_packed_topic(packed, &topic) || !kap_topic_is_anonymous(topic))
+    if (!kap_encoded_event_get_topic(packed, &topic) || !kap_topic_is_anonymous(topic))
         return;
     if (!a->pending_topics)
         a->pending_topics = kap_map_new();
@@ -19,7 +19,7 @@ void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
 }
 
 /* topic: "main:TASK:NODE" or "REPLAY:TASK:NODE" */
-enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
+enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
 {
     const char *task = (const char *)memchr(topic.p, ':', topic.n) + 1, *end = topic.p + topic.n;
     const char *colon = memchr(task, ':', (size_t)(end - task));
@@ -29,28 +29,29 @@ enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, 
     enum kap_status status = KAP_OK;
     for (size_t i = 0; i < copy.graph->n && status == KAP_OK; i++)
         if (kap_str_is(node, copy.graph->nodes[i]->name))
-            status = kap_topics_recall(a->topics, topic, copy.graph->nodes[i], copy.run_ns, err);
+            status = kap_topics_load_inlines(a->topics, topic, copy.graph->nodes[i], copy.run_ns, err);
     kap_task_copy_done(&copy);
     return status;
 }
 
-void alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev)
+void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev)
 {
     struct kap_error err;
-    if (a->tasks && kap_topics_lacks_script(a->topics, ev) && alerts_recall_topic(a, ev->topic, &err) != KAP_OK &&
+    if (a->tasks && kap_topics_lacks_inlines(a->topics, ev) &&
+        alerts_load_script_handlers(a, ev->topic, &err) != KAP_OK &&
         ev->level != KAP_LEVEL_OK) /* the alerts of a deleted task are ended later */
         kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
                       kap_kv_s("err", err.msg));
 }
 
-void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks)
+void kap_alerts_set_tasks(struct kap_alerts *a, struct kap_tasks *tasks)
 {
     size_t i = 0;
     struct kap_str topic;
     struct kap_error err;
     a->tasks = tasks;
     while (a->pending_topics && kap_map_next(a->pending_topics, &i, &topic, NULL))
-        if (alerts_recall_topic(a, topic, &err) != KAP_OK)
+        if (alerts_load_script_handlers(a, topic, &err) != KAP_OK)
             kap_log(KAP_LOG_WARN, "alert", "alerts of a deleted task are pending", kap_kv_n("topic", topic),
                     kap_kv_s("err", err.msg));
     kap_map_free(a->pending_topics);

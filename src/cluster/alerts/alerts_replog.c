@@ -7,14 +7,14 @@
 
 /* --- events --- */
 
-struct kap_replog_event alerts_delivery_event(struct kap_event *ev)
+struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
 {
-    _Static_assert((int)KAP_EVENT_END_OF == (int)KAP_REPLOG_END_OF, "both mark an end in the same way");
+    _Static_assert((int)KAP_EVENT_FORCED_END_BIT == (int)KAP_REPLOG_END_OF, "both mark an end in the same way");
     if (!ev->source[0])
-        kap_event_source(ev, ev->source);
-    const bool derived = ev->published > 0 || ev->task.n == 0;
+        kap_event_hash_source(ev, ev->source);
+    const bool derived = ev->publish_count > 0 || ev->task.n == 0;
     /* A published event has the `sequence` of its origin in the log, so that is equal on all members too. */
-    const bool is_of_entry = ev->is_of_entry || (ev->published > 0 && ev->task.n > 0);
+    const bool is_of_entry = ev->is_of_entry || (ev->publish_count > 0 && ev->task.n > 0);
     const bool is_group = kap_event_is_group(ev); /* It must not become a state, also when it is read from the disk. */
     return (struct kap_replog_event){ .source = { ev->source[0], ev->source[1] },
                                       .topic = ev->topic,
@@ -25,30 +25,30 @@ struct kap_replog_event alerts_delivery_event(struct kap_event *ev)
                                       .raised_ns = (int64_t)ev->sequence,
                                       .is_of_entry = is_of_entry,
                                       .replica = derived ? 0 : ev->replica,
-                                      .is_single = (ev->replayed && !derived) || ev->is_of_leader,
+                                      .is_single = (ev->is_replayed && !derived) || ev->is_of_leader,
                                       .level = (int32_t)ev->level,
                                       .previous = (int32_t)ev->previous,
-                                      .tells_changes = ev->tells_changes && ev->recoverable && !derived,
-                                      .derived = derived,
-                                      .again = is_group,
-                                      .is_owed = is_group,
+                                      .reports_changes = ev->reports_all_changes && ev->recoverable && !derived,
+                                      .is_derived = derived,
+                                      .is_repetition = is_group,
+                                      .stays_due = is_group,
                                       .note = ev->rule ? kap_sym_str(ev->rule) : KAP_STR(""),
-                                      .form = ev };
+                                      .decoded = ev };
 }
 
-void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev)
+void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev)
 {
-    if (a->standing == ALERTS_REMOVED)
+    if (a->mode == ALERTS_REMOVED)
         return;
-    a->standing = ALERTS_OWN;
-    const struct kap_replog_event e = alerts_delivery_event(kap_event_ref(ev));
+    a->mode = ALERTS_ACTIVE;
+    const struct kap_replog_event e = alerts_replog_make_event(kap_event_ref(ev));
     struct kap_error err;
-    if (kap_replog_submit(a->delivery, &e, &err) != KAP_OK)
+    if (kap_replog_submit(a->replog, &e, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "alert", "an event was lost: too many are pending", kap_kv_n("topic", ev->topic),
                       kap_kv_n("id", ev->id), kap_kv_s("err", err.msg));
 }
 
-static struct kap_event *with_key(struct kap_event *ev, const struct kap_replog_event *e)
+static struct kap_event *copy_key(struct kap_event *ev, const struct kap_replog_event *e)
 {
     ev->key[0] = e->key.hi;
     ev->key[1] = e->key.lo;
@@ -56,17 +56,17 @@ static struct kap_event *with_key(struct kap_event *ev, const struct kap_replog_
     return ev;
 }
 
-static void encode(void *ctx, const struct kap_replog_event *e, struct kap_buf *ret)
+static void encode_event(void *ctx, const struct kap_replog_event *e, struct kap_buf *ret)
 {
-    kap_event_encode(with_key(e->form, e), ret);
+    kap_event_encode(copy_key(e->decoded, e), ret);
 }
 
-static void *decode(void *ctx, const struct kap_replog_event *e)
+static void *decode_event(void *ctx, const struct kap_replog_event *e)
 {
     struct kap_event *ev = NULL;
     struct kap_error err;
-    if (kap_event_decode(e->blob, &ev, &err) == KAP_OK)
-        return with_key(ev, e);
+    if (kap_event_decode(e->encoded, &ev, &err) == KAP_OK)
+        return copy_key(ev, e);
     kap_log(KAP_LOG_ERROR, "alert", "an event could not be read", kap_kv_n("topic", e->topic), kap_kv_n("id", e->id),
             kap_kv_s("err", err.msg));
     return NULL;
@@ -75,18 +75,18 @@ static void *decode(void *ctx, const struct kap_replog_event *e)
 /* Called for an event from the log of another member. */
 static void *decode_to_deliver(void *ctx, const struct kap_replog_event *e)
 {
-    struct kap_event *ev = decode(ctx, e);
+    struct kap_event *ev = decode_event(ctx, e);
     if (ev)
-        alerts_recall_script(ctx, ev);
+        alerts_ensure_script_handlers(ctx, ev);
     return ev;
 }
 
-static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
+static void *get_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_event *ev = NULL;
     struct kap_error err;
-    if (!kap_topics_pack(((struct kap_alerts *)ctx)->topics, topic, id, &state) ||
+    if (!kap_topics_get_encoded_event(((struct kap_alerts *)ctx)->topics, topic, id, &state) ||
         kap_event_decode(kap_buf_str(&state), &ev, &err) != KAP_OK)
         return NULL;
     ev->topic = kap_arena_str(ev->arena, topic); /* the state may have been copied from another topic */
@@ -102,77 +102,78 @@ static bool is_earlier_run(struct kap_str run, struct kap_str other)
 
 static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_of_other_log)
 {
-    struct kap_event *last = latest(ctx, e->topic, e->id);
-    struct kap_event *ev = last && last->time_ns >= e->time_ns ? decode(ctx, e) : NULL;
-    const bool is = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
-                    (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)
-                                     : is_earlier_run(ev->run, last->run));
+    struct kap_event *last = get_latest_event(ctx, e->topic, e->id);
+    struct kap_event *ev = last && last->time_ns >= e->time_ns ? decode_event(ctx, e) : NULL;
+    const bool is_past = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
+                         (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)
+                                          : is_earlier_run(ev->run, last->run));
     kap_event_unref(ev);
     kap_event_unref(last);
-    return is;
+    return is_past;
 }
 
 /* The winner has the runs of tasks that began before the partition. Its `stats` nodes, and so `deadman`, need no brought points, and
  * its `aggregate` handlers collect its own events. A member posts its own problems again while they last. Other posted alerts, and
  * ends by the table, would be lost. */
-static bool is_judged_again(void *ctx, const struct kap_replog_event *e, const struct kap_replog_parting *parting)
+static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
+                                const struct kap_replog_partition_start *parting)
 {
-    struct kap_event *ev = e->form ? kap_event_ref(e->form) : decode(ctx, e);
+    struct kap_event *ev = e->decoded ? kap_event_ref(e->decoded) : decode_event(ctx, e);
     int64_t run_ns;
-    bool is_judged = ev && !ev->replayed;
-    if (is_judged && kap_event_is_posted(ev))
-        is_judged = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
-    else if (is_judged && ev->task.n)
-        is_judged = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < parting->wall_ns &&
+    bool is_raised = ev && !ev->is_replayed;
+    if (is_raised && kap_event_is_posted(ev))
+        is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
+    else if (is_raised && ev->task.n)
+        is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < parting->wall_ns &&
                     ((int64_t)ev->sequence > parting->resubmitted_after_ns || kap_str_is(ev->name, "stats"));
     kap_event_unref(ev);
-    return is_judged;
+    return is_raised;
 }
 
-static bool is_local(void *ctx, struct kap_str topic, struct kap_str handler)
+static bool is_local_handler(void *ctx, struct kap_str topic, struct kap_str handler)
 {
-    struct kap_handler *h = kap_topics_handler(((const struct kap_alerts *)ctx)->topics, topic, handler);
-    const bool is = h && (strcmp(h->type->kind, "log") == 0 || strcmp(h->type->kind, "exec") == 0);
+    struct kap_handler *h = kap_topics_find_handler(((const struct kap_alerts *)ctx)->topics, topic, handler);
+    const bool works_offline = h && (strcmp(h->type->kind, "log") == 0 || strcmp(h->type->kind, "exec") == 0);
     kap_handler_unref(h);
-    return is;
+    return works_offline;
 }
 
-static bool is_open(void *ctx, struct kap_str topic, struct kap_str id)
+static bool is_alert_open(void *ctx, struct kap_str topic, struct kap_str id)
 {
     const struct kap_alerts *a = ctx;
-    return kap_topics_level(a->topics, (struct kap_row_name){ topic, id }) != KAP_LEVEL_OK;
+    return kap_topics_get_row_level(a->topics, (struct kap_row_name){ topic, id }) != KAP_LEVEL_OK;
 }
 
-static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
+static bool get_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct kap_alerts *a = ctx;
     return kap_topics_pack_row(a->topics, (struct kap_row_name){ topic, id }, ret);
 }
 
-static void state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
+static void set_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded)
 {
     const struct kap_alerts *a = ctx;
-    kap_topics_load_row(a->topics, (struct kap_row_name){ topic, id }, blob, !a->loaded);
-    if (blob.n == 0 && a->db)
+    kap_topics_load_row(a->topics, (struct kap_row_name){ topic, id }, encoded, !a->is_loaded);
+    if (encoded.n == 0 && a->db)
         kap_alert_db_drop_state(a->db, topic, id);
 }
 
-static bool state_merge(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
-                        struct kap_replog_merge how)
+static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded,
+                      struct kap_replog_merge how)
 {
     const struct kap_alerts *a = ctx;
-    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, blob,
+    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, encoded,
                                 (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered });
 }
 
-static void state_from_event(void *ctx, const struct kap_replog_event *e)
+static void set_row_from_event(void *ctx, const struct kap_replog_event *e)
 {
     const struct kap_alerts *a = ctx;
-    struct kap_event *ev = decode(ctx, e);
+    struct kap_event *ev = decode_event(ctx, e);
     if (!ev)
         return;
     if (!kap_event_is_group(ev))
-        kap_topics_load(a->topics, e->topic, ev);
+        kap_topics_load_event(a->topics, e->topic, ev);
     kap_event_unref(ev);
 }
 
@@ -185,82 +186,83 @@ static void each_collected(void *ctx, void (*fn)(void *fn_ctx, struct kap_str it
 static bool take_collected(void *ctx, struct kap_str item)
 {
     const struct kap_alerts *a = ctx;
-    return kap_topics_take_collected(a->topics, item, kap_clock_mono(a->opts.clock));
+    return kap_topics_load_collected(a->topics, item, kap_clock_mono(a->opts.clock));
 }
 
-static void release(void *ctx, void *form)
+static void release_event(void *ctx, void *decoded)
 {
-    kap_event_unref(form);
+    kap_event_unref(decoded);
 }
 
 /* Announces the event to the dispatcher, for the handlers that get all events in order. */
-static void announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
+static void announce_event(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
 {
     for (size_t i = 0; i < a->decision.nin_order; i++) {
-        KAP_GROW(a->places, a->places_cap, a->nplaces + 1);
-        struct kap_dispatch_place *p = &a->places[a->nplaces++], *before = a->nplaces > 1 ? p - 1 : NULL;
+        KAP_GROW(a->announcements, a->announcements_cap, a->nannouncements + 1);
+        struct kap_dispatch_position *p = &a->announcements[a->nannouncements++],
+                                     *before = a->nannouncements > 1 ? p - 1 : NULL;
         const struct kap_str handler = a->decision.in_order[i];
         const bool is_same = before && kap_str_eq(before->handler, handler) && kap_str_eq(before->topic, ev->topic);
-        *p = (struct kap_dispatch_place){ is_same ? before->topic : kap_arena_str(a->names, ev->topic),
-                                          is_same ? before->handler : kap_arena_str(a->names, handler), order };
+        *p = (struct kap_dispatch_position){ is_same ? before->topic : kap_arena_str(a->names, ev->topic),
+                                             is_same ? before->handler : kap_arena_str(a->names, handler), order };
     }
 }
 
-static void decide(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_event *ev,
-                   struct kap_replog_handlers *ret)
+static void decide_handlers(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_event *ev,
+                            struct kap_replog_handlers *ret)
 {
     struct kap_decision *d = &a->decision;
-    d->note = kap_replog_note(ret);
+    d->note = kap_replog_note_buffer(ret);
     if (!ev->rule && e->note.n)
         ev->rule = kap_sym(e->note);
-    if (e->again)
+    if (e->is_repetition)
         kap_topics_repeat(a->topics, ev, d);
     else
         kap_topics_apply(a->topics, ev, kap_clock_mono(a->opts.clock), d);
-    a->silenced += d->is_held;
-    if (d->is_held)
-        kap_replog_hold_back(ret);
+    a->silenced += d->is_muted;
+    if (d->is_muted)
+        kap_replog_mark_muted(ret);
     for (size_t i = 0; i < d->n; i++)
         kap_replog_add_handler(ret, d->ids[i]);
-    announce(a, ev, e->index);
+    announce_event(a, ev, e->index);
 }
 
 static void *accept_event(void *ctx, const struct kap_replog_event *e, struct kap_replog_handlers *ret)
 {
     struct kap_alerts *a = ctx;
-    struct kap_event *ev = e->form ? with_key(e->form, e) : decode(ctx, e);
+    struct kap_event *ev = e->decoded ? copy_key(e->decoded, e) : decode_event(ctx, e);
     if (!ev)
         return NULL;
-    ev->packed = e->blob;
+    ev->encoded = e->encoded;
     if (e->is_decided && ev->task.n == 0)
-        kap_topics_published(a->topics, ev, kap_clock_mono(a->opts.clock));
+        kap_topics_note_published(a->topics, ev, kap_clock_mono(a->opts.clock));
     if (e->is_decided && e->note.n) {
-        alerts_recall_script(a, ev); /* this member may have to deliver it */
-        kap_topics_follow(a->topics, ev, e->note, true, kap_clock_mono(a->opts.clock));
-        a->silenced += e->held_back;
+        alerts_ensure_script_handlers(a, ev); /* this member may have to deliver it */
+        kap_topics_apply_as_follower(a->topics, ev, e->note, true, kap_clock_mono(a->opts.clock));
+        a->silenced += e->is_muted;
     } else {
-        decide(a, e, ev, ret);
+        decide_handlers(a, e, ev, ret);
     }
-    ev->packed = KAP_STR("");
+    ev->encoded = KAP_STR("");
     return ev;
 }
 
 /* The table decides the previous level. It differs from that of the alert node after a silence, or in a topic that gets only some
  * of the events. */
-static void set_previous(void *ctx, const struct kap_replog_event *e, char *blob)
+static void set_previous(void *ctx, const struct kap_replog_event *e, char *encoded)
 {
-    const struct kap_event *ev = e->form;
+    const struct kap_event *ev = e->decoded;
     if ((int32_t)ev->previous != e->previous)
-        kap_event_packed_set_previous(blob, e->blob.n, ev->previous);
+        kap_encoded_event_set_previous(encoded, e->encoded.n, ev->previous);
 }
 
 /* Called on followers when the leader sends a state to handlers without a new event. */
-static void accepted_again(void *ctx, const struct kap_replog_event *e, const char *const *handlers, size_t n)
+static void on_accepted_again(void *ctx, const struct kap_replog_event *e, const char *const *handlers, size_t n)
 {
     struct kap_alerts *a = ctx;
-    struct kap_event *ev = decode(ctx, e);
+    struct kap_event *ev = decode_event(ctx, e);
     if (ev && e->note.n)
-        kap_topics_follow(a->topics, ev, e->note, false, kap_clock_mono(a->opts.clock));
+        kap_topics_apply_as_follower(a->topics, ev, e->note, false, kap_clock_mono(a->opts.clock));
     kap_event_unref(ev);
 }
 
@@ -272,7 +274,7 @@ struct ended_group {
 static void note_grouped_result(void *ctx, const struct kap_notification_result *r)
 {
     const struct ended_group *group = ctx;
-    kap_replog_note_carried(group->a->delivery, r->row.topic, r->row.id, group->id);
+    kap_replog_note_grouped(group->a->replog, r->row.topic, r->row.id, group->id);
     alerts_note_result(group->a, r);
 }
 
@@ -282,7 +284,7 @@ static bool note_group_result(struct kap_alerts *a, const struct kap_replog_even
 {
     if (!kap_str_has_prefix(e->id, KAP_STR(KAP_GROUP_ID_PREFIX)))
         return false;
-    struct kap_event *ev = e->form ? kap_event_ref(e->form) : decode(a, e);
+    struct kap_event *ev = e->decoded ? kap_event_ref(e->decoded) : decode_event(a, e);
     const bool is_group = ev && kap_event_is_group(ev);
     if (is_group)
         kap_event_spread_result(ev, handler, result, wall_ns, note_grouped_result, &(struct ended_group){ a, e->id });
@@ -290,8 +292,8 @@ static bool note_group_result(struct kap_alerts *a, const struct kap_replog_even
     return is_group;
 }
 
-static void ended(void *ctx, const struct kap_replog_event *e, struct kap_str handler,
-                  enum kap_delivery_verdict verdict, int64_t wall_ns)
+static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struct kap_str handler,
+                              enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
     static const enum kap_send_result results[] = { [KAP_DELIVERY_SENT] = KAP_RESULT_SENT,
                                                     [KAP_DELIVERY_GAVE_UP] = KAP_RESULT_REFUSED,
@@ -299,7 +301,7 @@ static void ended(void *ctx, const struct kap_replog_event *e, struct kap_str ha
     const enum kap_level level = (enum kap_level)(e->level & 3);
     const struct kap_alerts *a = ctx;
     if (a->dispatch)
-        kap_dispatch_ended(a->dispatch, e->topic, handler, e->id);
+        kap_dispatch_note_ended(a->dispatch, e->topic, handler, e->id);
     if (note_group_result(ctx, e, handler, results[verdict], wall_ns))
         return;
     alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },
@@ -310,53 +312,53 @@ static void ended(void *ctx, const struct kap_replog_event *e, struct kap_str ha
                                                                wall_ns });
 }
 
-static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler)
+static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler)
 {
     static const enum kap_delivery_keeps rules[] = {
         [KAP_DELIVER_NEWEST] = KAP_DELIVERY_KEEPS_NEWEST, [KAP_DELIVER_INCIDENT] = KAP_DELIVERY_KEEPS_INCIDENT
     };
     const struct kap_alerts *a = ctx;
-    struct kap_handler *h = kap_topics_handler(a->topics, topic, handler);
+    struct kap_handler *h = kap_topics_find_handler(a->topics, topic, handler);
     const enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
     kap_handler_unref(h);
     /* The protocol knows only the previous level of an event's own group, and groups may share the ID. */
     if (deliver == KAP_DELIVER_INCIDENT &&
-        kap_topics_has_sent_problem(a->topics, (struct kap_row_name){ topic, id }, handler))
+        kap_topics_is_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, handler))
         return KAP_DELIVERY_KEEPS_NEWEST;
     return deliver < KAP_DELIVER_NEWEST ? KAP_DELIVERY_KEEPS_ALL : rules[deliver];
 }
 
 /* --- deliveries --- */
 
-static bool succeeds(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former)
+static bool is_successor(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former)
 {
-    return kap_topics_succeeds(((const struct kap_alerts *)ctx)->topics, topic, handler, former);
+    return kap_topics_is_successor(((const struct kap_alerts *)ctx)->topics, topic, handler, former);
 }
 
-static void deliver(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
+static void queue_delivery(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
     KAP_GROW(a->deliveries, a->deliveries_cap, a->ndeliveries + 1);
-    struct kap_event *ev = e->form;
-    a->deliveries[a->ndeliveries++] = (struct kap_dispatch_delivery){ kap_event_ref(ev), handler, e->index, e->failed,
-                                                                      e->since_ns };
+    struct kap_event *ev = e->decoded;
+    a->deliveries[a->ndeliveries++] = (struct kap_dispatch_delivery){ kap_event_ref(ev), handler, e->index, e->failures,
+                                                                      e->accepted_ns };
 }
 
-static bool withdraw(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
+static bool cancel_delivery(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
     alerts_dispatch_all(a);
-    return a->dispatch && kap_dispatch_cancel(a->dispatch, e->form, handler);
+    return a->dispatch && kap_dispatch_cancel(a->dispatch, e->decoded, handler);
 }
 
-void alerts_lease(struct kap_alerts *a)
+void alerts_update_lease(struct kap_alerts *a)
 {
-    const struct kap_replog_lease lease = kap_replog_lease(a->delivery);
-    const struct kap_reachability_rule caution = { lease.careful_ns, lease.since_ns };
-    kap_dispatch_lease(a->dispatch, lease.until_ns, &caution);
+    const struct kap_replog_lease lease = kap_replog_lease(a->replog);
+    const struct kap_reachability_rule rule = { lease.reachable_ns, lease.since_ns };
+    kap_dispatch_set_lease(a->dispatch, lease.until_ns, &rule);
 }
 
-void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
+void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     static const enum kap_delivery_verdict verdicts[] = {
         [KAP_SENT] = KAP_DELIVERY_SENT,
@@ -365,9 +367,9 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
     };
     const struct kap_replog_key key = { o->ev->key[0], o->ev->key[1] };
     if (o->is_late) /* An attempt that has failed may have arrived too. */
-        kap_replog_note_late(a->delivery, o->ev->topic, o->ev->id);
-    if (kap_replog_outcome(a->delivery, key, o->handler,
-                           o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
+        kap_replog_note_late(a->replog, o->ev->topic, o->ev->id);
+    if (kap_replog_report_outcome(a->replog, key, o->handler,
+                                  o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
     kap_failing_end(a->failing, o->ev->key, o->handler);
@@ -375,19 +377,19 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_arrived_late(o->ev, o->handler, &command);
-    (void)kap_replog_command(a->delivery, kap_buf_str(&command));
+    (void)kap_replog_send_command(a->replog, kap_buf_str(&command));
 }
 
 /* --- the disk --- */
 
 static void store_state(struct kap_alerts *a, const struct kap_replog_store *op)
 {
-    kap_buf_reset(&a->blob);
-    kap_alerts_wrap_row(op->blob, &a->blob);
-    kap_alert_db_put_state(a->db, op->topic, op->id, op->index, kap_buf_str(&a->blob));
+    kap_buf_reset(&a->encoded_row);
+    kap_alerts_wrap_row(op->blob, &a->encoded_row);
+    kap_alert_db_put_state(a->db, op->topic, op->id, op->index, kap_buf_str(&a->encoded_row));
 }
 
-static void store(void *ctx, const struct kap_replog_store *op)
+static void store_change(void *ctx, const struct kap_replog_store *op)
 {
     struct kap_alerts *a = ctx;
     const struct kap_alert_key key = { op->key.hi, op->key.lo };
@@ -401,7 +403,7 @@ static void store(void *ctx, const struct kap_replog_store *op)
         kap_alert_db_put_event(a->db, key, op->meta, op->blob, op->handlers, op->nhandlers, NULL, NULL, 0);
         break;
     case KAP_REPLOG_STORE_DONE:
-        kap_alert_db_done(a->db, key, op->handler, kap_clock_wall(a->opts.clock), NULL, NULL, 0);
+        kap_alert_db_mark_done(a->db, key, op->handler, kap_clock_wall(a->opts.clock), NULL, NULL, 0);
         break;
     case KAP_REPLOG_STORE_DROP: kap_alert_db_drop(a->db, key, op->is_marked); break;
     case KAP_REPLOG_STORE_STATE: store_state(a, op); break;
@@ -412,61 +414,63 @@ static void store(void *ctx, const struct kap_replog_store *op)
     }
 }
 
-static void load_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
+static void load_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str encoded,
                        const struct kap_str *handlers, size_t nhandlers)
 {
     struct kap_alerts *a = ctx;
     struct kap_event *ev;
     struct kap_error err;
-    if (kap_event_decode(blob, &ev, &err) != KAP_OK) {
+    if (kap_event_decode(encoded, &ev, &err) != KAP_OK) {
         kap_log(KAP_LOG_ERROR, "store", "a pending event could not be read", kap_kv_s("err", err.msg));
         return;
     }
-    alerts_note_pending(a, blob);
-    struct kap_replog_event e = alerts_delivery_event(ev);
+    alerts_note_pending(a, encoded);
+    struct kap_replog_event e = alerts_replog_make_event(ev);
     e.key = (struct kap_replog_key){ key.hi, key.lo };
     e.nth = ev->nth;
-    e.blob = blob;
-    kap_replog_load_event(a->delivery, &e, meta, handlers, nhandlers);
+    e.encoded = encoded;
+    kap_replog_load_event(a->replog, &e, meta, handlers, nhandlers);
 }
 
-static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str blob)
+static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str encoded)
 {
     struct kap_alerts *a = ctx;
     if (topic.n == 0) {
-        kap_replog_load_position(a->delivery, blob);
+        kap_replog_load_position(a->replog, encoded);
         return;
     }
     struct kap_event *ev;
     struct kap_str event;
     struct kap_error err;
-    if (alerts_note_old_record(a, topic, id, blob))
+    if (alerts_note_old_record(a, topic, id, encoded))
         return;
-    blob = kap_alerts_unwrap_row(blob);
-    if (!kap_packed_row_event(blob, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
+    encoded = kap_alerts_unwrap_row(encoded);
+    if (!kap_packed_row_get_event(encoded, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
-    struct kap_replog_event latest = alerts_delivery_event(ev);
-    latest.derived |=
+    struct kap_replog_event latest = alerts_replog_make_event(ev);
+    latest.is_derived |=
         !ev->sequence; /* An end by the table has the time of the clock, which would make later points old. */
     latest.topic = topic;
     latest.id = id;
-    kap_replog_load_state(a->delivery, &latest, stamp, blob);
+    kap_replog_load_state(a->replog, &latest, stamp, encoded);
     kap_event_unref(ev);
 }
 
-static void load_dead(void *ctx, const struct kap_alert_dead *letter)
+static void load_dead_letter(void *ctx, const struct kap_alert_dead *letter)
 {
     struct kap_alerts *a = ctx;
     kap_dead_letters_load(a->dead_letters, letter);
 }
 
-enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err)
+enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err)
 {
-    const struct kap_alert_db_loader loader = { .event = load_event, .state = load_state, .dead = load_dead, .ctx = a };
+    const struct kap_alert_db_loader loader = {
+        .event = load_event, .state = load_state, .dead = load_dead_letter, .ctx = a
+    };
     const enum kap_status status = kap_alert_db_load(a->db, &loader, err);
-    a->loaded = status == KAP_OK;
-    if (a->loaded)
-        kap_replog_loaded(a->delivery);
+    a->is_loaded = status == KAP_OK;
+    if (a->is_loaded)
+        kap_replog_finish_loading(a->replog);
     alerts_convert_old(a);
     return status;
 }
@@ -480,7 +484,7 @@ static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
         kap_cluster_send(a->cluster, member, bytes);
 }
 
-static void notice(void *ctx, const struct kap_replog_notice *n)
+static void log_notice(void *ctx, const struct kap_replog_notice *n)
 {
     static const struct {
         enum kap_log_level level;
@@ -496,7 +500,7 @@ static void notice(void *ctx, const struct kap_replog_notice *n)
                     kap_kv_s("detail", n->text));
 }
 
-void alerts_delivery_new(struct kap_alerts *a)
+void alerts_replog_new(struct kap_alerts *a)
 {
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
     const struct kap_replog_config config = { .self = kap_str(a->opts.identity->server_id),
@@ -507,32 +511,32 @@ void alerts_delivery_new(struct kap_alerts *a)
                                               .forget_ns = alert->forget_after_ns,
                                               .persist_states = alert->persist_topics };
     const struct kap_replog_io io = { .send = send_to,
-                                      .encode = encode,
+                                      .encode = encode_event,
                                       .decode = decode_to_deliver,
                                       .accept = accept_event,
                                       .set_previous = set_previous,
-                                      .latest = latest,
-                                      .is_open = is_open,
+                                      .latest_event = get_latest_event,
+                                      .is_open = is_alert_open,
                                       .is_superseded = is_superseded,
-                                      .is_judged_again = is_judged_again,
-                                      .is_local = is_local,
-                                      .accepted_again = accepted_again,
-                                      .keeps = keeps,
-                                      .succeeds = succeeds,
-                                      .release = release,
-                                      .deliver = deliver,
-                                      .withdraw = withdraw,
-                                      .state_get = state_get,
-                                      .state_set = state_set,
-                                      .state_merge = state_merge,
-                                      .ended = ended,
-                                      .executed = alerts_executed,
+                                      .is_recomputed = is_raised_by_winner,
+                                      .is_local = is_local_handler,
+                                      .accept_repetition = on_accepted_again,
+                                      .keep_policy = get_keep_rule,
+                                      .is_successor = is_successor,
+                                      .release = release_event,
+                                      .deliver = queue_delivery,
+                                      .withdraw = cancel_delivery,
+                                      .state_get = get_row,
+                                      .state_set = set_row,
+                                      .state_merge = merge_row,
+                                      .delivery_ended = on_delivery_ended,
+                                      .commands_executed = alerts_on_executed,
                                       .each_collected = each_collected,
-                                      .take_collected = take_collected,
-                                      .state_from_event = state_from_event,
+                                      .receive_collected = take_collected,
+                                      .state_from_event = set_row_from_event,
                                       .topic_drop = alerts_topic_drop,
-                                      .store = store,
-                                      .notice = notice,
+                                      .store = store_change,
+                                      .notice = log_notice,
                                       .ctx = a };
-    a->delivery = kap_replog_new(&config, &io);
+    a->replog = kap_replog_new(&config, &io);
 }

@@ -10,30 +10,30 @@
 
 /* --- entries of the log --- */
 
-static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
+static void notify_handler(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
     const struct kap_alerts *a = ctx;
-    struct kap_replog_event e = alerts_delivery_event(kap_event_ref(ev));
+    struct kap_replog_event e = alerts_replog_make_event(kap_event_ref(ev));
     e.nth = ev->nth;
     e.note = note;
-    e.is_owed |= kap_is_contact(handler) || ev->nth == KAP_NTH_ACKNOWLEDGEMENT;
-    kap_replog_notify(a->delivery, &e, &handler, handler.n > 0);
+    e.stays_due |= kap_is_contact(handler) || ev->nth == KAP_NTH_ACKNOWLEDGEMENT;
+    kap_replog_notify(a->replog, &e, &handler, handler.n > 0);
 }
 
-static void changed(void *ctx, struct kap_row_name row, int64_t time_ns)
+static void on_row_changed(void *ctx, struct kap_row_name row, int64_t time_ns)
 {
     const struct kap_alerts *a = ctx;
     struct kap_event_state state;
-    kap_replog_state_changed(a->delivery, row.topic, row.id, time_ns);
-    if (a->db && !kap_topics_state(a->topics, row.topic, row.id, &state, NULL))
+    kap_replog_state_changed(a->replog, row.topic, row.id, time_ns);
+    if (a->db && !kap_topics_get_state(a->topics, row.topic, row.id, &state, NULL))
         kap_alert_db_drop_state(a->db, row.topic, row.id);
 }
 
 static void raise_event(void *ctx, struct kap_event *ev)
 {
     const struct kap_alerts *a = ctx;
-    const struct kap_replog_event e = alerts_delivery_event(kap_event_ref(ev));
-    kap_replog_accept(a->delivery, &e);
+    const struct kap_replog_event e = alerts_replog_make_event(kap_event_ref(ev));
+    kap_replog_accept(a->replog, &e);
 }
 
 /* The leader executes its own command directly. In the queue it would count as a new alert, with which a member that was removed
@@ -41,22 +41,22 @@ static void raise_event(void *ctx, struct kap_event *ev)
 static void pass_command(void *ctx, struct kap_str command)
 {
     struct kap_alerts *a = ctx;
-    if (kap_replog_decides(a->delivery)) {
+    if (kap_replog_may_decide(a->replog)) {
         kap_topics_execute(a->topics, command);
         return;
     }
-    (void)kap_replog_flush(a->delivery); /* The command would overtake the events that were not offered yet. */
+    (void)kap_replog_flush(a->replog); /* The command would overtake the events that were not offered yet. */
     kap_alerts_send_command(a, command);
 }
 
 static bool has_followers(void *ctx)
 {
-    return kap_replog_is_read(((const struct kap_alerts *)ctx)->delivery);
+    return kap_replog_is_replicated(((const struct kap_alerts *)ctx)->replog);
 }
 
 static bool has_pending(void *ctx, struct kap_row_name row)
 {
-    return kap_replog_has_pending(((const struct kap_alerts *)ctx)->delivery, row.topic, row.id);
+    return kap_replog_has_pending(((const struct kap_alerts *)ctx)->replog, row.topic, row.id);
 }
 
 static void report_result(const struct kap_alerts *a, const struct kap_notification_result *r)
@@ -72,25 +72,25 @@ static void report_result(const struct kap_alerts *a, const struct kap_notificat
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r)
 {
     struct kap_event_state state;
-    if (!kap_topics_result(a->topics, r))
+    if (!kap_topics_record_result(a->topics, r))
         return;
     if (kap_history_is_watched(a->opts.history))
         report_result(a, r);
-    if (r->result == KAP_RESULT_RETRYING && kap_topics_state(a->topics, r->row.topic, r->row.id, &state, NULL))
-        kap_replog_state_changed(a->delivery, r->row.topic, r->row.id, state.time_ns);
+    if (r->result == KAP_RESULT_RETRYING && kap_topics_get_state(a->topics, r->row.topic, r->row.id, &state, NULL))
+        kap_replog_state_changed(a->replog, r->row.topic, r->row.id, state.time_ns);
 }
 
 /* --- tasks and incidents --- */
 
-static void recall(void *ctx, struct kap_str topic)
+static void load_handlers(void *ctx, struct kap_str topic)
 {
     struct kap_alerts *a = ctx;
     struct kap_error err;
     if (a->tasks)
-        (void)alerts_recall_topic(a, topic, &err); /* the rows of a deleted task know where their ends go */
+        (void)alerts_load_script_handlers(a, topic, &err); /* the rows of a deleted task know where their ends go */
 }
 
-static bool task(void *ctx, struct kap_str id, struct kap_task_facts *ret)
+static bool get_task_facts(void *ctx, struct kap_str id, struct kap_task_facts *ret)
 {
     const struct kap_alerts *a = ctx;
     if (!a->tasks)
@@ -102,7 +102,7 @@ static bool task(void *ctx, struct kap_str id, struct kap_task_facts *ret)
     return true;
 }
 
-static struct kap_graph *graph(void *ctx, struct kap_str id)
+static struct kap_graph *get_task_graph(void *ctx, struct kap_str id)
 {
     const struct kap_alerts *a = ctx;
     struct kap_task_copy copy;
@@ -114,8 +114,8 @@ static struct kap_graph *graph(void *ctx, struct kap_str id)
     return g;
 }
 
-static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena, struct kap_row_name *ret,
-                     size_t most)
+static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena,
+                                  struct kap_row_name *ret, size_t most)
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     size_t n = 0;
@@ -129,13 +129,13 @@ static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap
     return n;
 }
 
-static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
+static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *alert)
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     struct kap_storm ret = { 0 };
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_of(all, alert);
-    if (in && in->has_place)
+    if (in && in->has_location)
         ret.key = (uint32_t)(kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
     for (const struct kap_incident_alert *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL;
          p && !ret.has_others; p = p->next)
@@ -149,59 +149,59 @@ static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
 static void on_woken(void *arg)
 {
     struct kap_alerts *a = arg;
-    a->is_woken = a->closed;
-    kap_alerts_touch(a);
+    a->is_woken = a->is_closed;
+    kap_alerts_schedule_work(a);
 }
 
-static void wake(void *ctx)
+static void wake_loop(void *ctx)
 {
     struct kap_alerts *a = ctx;
     if (!atomic_exchange(&a->is_woken, true))
         kap_loop_post(a->opts.loop, on_woken, a);
 }
 
-void alerts_execute(struct kap_alerts *a)
+void alerts_execute_commands(struct kap_alerts *a)
 {
     struct kap_str command;
-    while (kap_replog_next_command(a->delivery, &command)) {
+    while (kap_replog_next_command(a->replog, &command)) {
         kap_topics_execute(a->topics, command);
-        if (a->standing == ALERTS_RESTING)
-            a->standing = ALERTS_OWN;
-        kap_replog_command_done(a->delivery);
+        if (a->mode == ALERTS_IDLE)
+            a->mode = ALERTS_ACTIVE;
+        kap_replog_command_done(a->replog);
     }
 }
 
 int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns)
 {
-    const bool decides = kap_replog_decides(a->delivery);
-    if (decides != a->decides) {
-        a->decides = decides;
+    const bool decides = kap_replog_may_decide(a->replog);
+    if (decides != a->is_deciding) {
+        a->is_deciding = decides;
         kap_alert_changes_wake(a->changes);
     }
-    if (!decides && !kap_replog_stats(a->delivery).leads)
-        kap_topics_follows(a->topics);
+    if (!decides && !kap_replog_stats(a->replog).leads)
+        kap_topics_stop_leading(a->topics);
     struct kap_str view[2];
-    if (a->standing == ALERTS_RESTING && a->members > 1 && kap_replog_view(a->delivery, view, KAP_COUNT(view)) > 1)
-        a->standing = ALERTS_OWN;
-    alerts_execute(a);
-    const int64_t wait_ns = kap_topics_run(a->topics, decides && a->standing == ALERTS_OWN);
+    if (a->mode == ALERTS_IDLE && a->nmembers > 1 && kap_replog_view(a->replog, view, KAP_COUNT(view)) > 1)
+        a->mode = ALERTS_ACTIVE;
+    alerts_execute_commands(a);
+    const int64_t wait_ns = kap_topics_run(a->topics, decides && a->mode == ALERTS_ACTIVE);
     return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
 }
 
 struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a)
 {
     return (struct kap_alert_table_driver){ .ctx = a,
-                                            .notify = notify,
-                                            .changed = changed,
+                                            .notify = notify_handler,
+                                            .changed = on_row_changed,
                                             .raise = raise_event,
                                             .command = pass_command,
                                             .has_followers = has_followers,
                                             .has_pending = has_pending,
-                                            .wake = wake,
-                                            .recall = recall,
-                                            .task = task,
-                                            .graph = graph,
-                                            .elders = elders,
-                                            .storm = storm,
-                                            .cover = alerts_cover };
+                                            .wake = wake_loop,
+                                            .load_inlines = load_handlers,
+                                            .get_task = get_task_facts,
+                                            .get_graph = get_task_graph,
+                                            .find_earlier_alerts = list_earlier_alerts,
+                                            .find_storm = find_storm,
+                                            .copy_acknowledgement = alerts_queue_incident_ack };
 }

@@ -25,21 +25,21 @@ struct old_records {
         *by_key; /* struct old_record by "TOPIC\nEVENT\nCONTACT"; only the event ID may contain a line break */
 };
 
-bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str blob)
+bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str encoded)
 {
     struct kap_snap r;
     if (!kap_str_is(topic, NOTIFIED))
         return false;
-    if (!a->old) {
-        a->old = KAP_NEW(struct old_records);
-        *a->old = (struct old_records){ kap_arena_new(), kap_map_new() };
+    if (!a->old_records) {
+        a->old_records = KAP_NEW(struct old_records);
+        *a->old_records = (struct old_records){ kap_arena_new(), kap_map_new() };
     }
-    struct old_record *one = KAP_ARENA_NEW(a->old->arena, struct old_record);
-    if (kap_snap_reader(&r, blob, NOTIFIED_VERSION, NULL) == KAP_OK) {
+    struct old_record *one = KAP_ARENA_NEW(a->old_records->arena, struct old_record);
+    if (kap_snap_reader(&r, encoded, NOTIFIED_VERSION, NULL) == KAP_OK) {
         one->level = (enum kap_level)(kap_snap_get_byte(&r) & 3);
         one->at_ns = kap_snap_get_i64(&r);
     }
-    (void)kap_map_put(a->old->by_key, key, one);
+    (void)kap_map_put(a->old_records->by_key, key, one);
     return true;
 }
 
@@ -54,10 +54,10 @@ static void convert_contact(struct kap_alerts *a, struct kap_str key, const stru
     KAP_AUTO_BUF struct kap_buf began_key = { 0 };
     kap_buf_addn(&began_key, key.p, key.n - contact.n);
     kap_buf_adds(&began_key, BEGAN);
-    const struct old_record *began = kap_map_get(a->old->by_key, kap_buf_str(&began_key));
+    const struct old_record *began = kap_map_get(a->old_records->by_key, kap_buf_str(&began_key));
     if (one != began && (!began || one->at_ns >= began->at_ns) &&
         kap_topics_convert_contact(a->topics, row, contact, one->level, one->at_ns))
-        kap_replog_store_state(a->delivery, row.topic, row.id);
+        kap_replog_store_state(a->replog, row.topic, row.id);
 }
 
 /* The store keeps the order of its changes, so the records go only when the rows are on disk. */
@@ -65,14 +65,14 @@ static void convert_contacts(struct kap_alerts *a)
 {
     struct kap_str key;
     void *one;
-    for (size_t i = 0; kap_map_next(a->old->by_key, &i, &key, &one);)
+    for (size_t i = 0; kap_map_next(a->old_records->by_key, &i, &key, &one);)
         convert_contact(a, key, one);
-    kap_replog_save(a->delivery);
+    kap_replog_save(a->replog);
     kap_alert_db_drop_topic(a->db, KAP_STR(NOTIFIED));
 }
 
 /* False: the file is damaged. */
-static bool convert_ends(struct kap_alerts *a, struct kap_str data)
+static bool convert_expiry_times(struct kap_alerts *a, struct kap_str data)
 {
     struct kap_snap r;
     if (kap_snap_reader(&r, data, ENDS_VERSION, NULL) != KAP_OK)
@@ -81,7 +81,7 @@ static bool convert_ends(struct kap_alerts *a, struct kap_str data)
         const struct kap_str topic = kap_snap_get_bytes(&r), id = kap_snap_get_bytes(&r);
         const int64_t ends_ns = kap_snap_get_i64(&r);
         if (!r.bad && kap_topics_convert_expiry(a->topics, (struct kap_row_name){ topic, id }, ends_ns))
-            kap_replog_store_state(a->delivery, topic, id);
+            kap_replog_store_state(a->replog, topic, id);
     }
     return !r.bad;
 }
@@ -98,8 +98,8 @@ static void convert_file(struct kap_alerts *a)
     for (size_t n = 1; n > 0 && all.n < ENDS_BYTES; all.n += n)
         n = fread(kap_buf_reserve(&all, 65536), 1, 65536, f);
     (void)fclose(f);
-    const bool is_whole = convert_ends(a, kap_buf_str(&all));
-    kap_replog_save(a->delivery);
+    const bool is_whole = convert_expiry_times(a, kap_buf_str(&all));
+    kap_replog_save(a->replog);
     if (!is_whole)
         kap_damage_move(
             path, "end times of alerts that other programs have posted are lost, until these programs repeat them");
@@ -109,13 +109,13 @@ static void convert_file(struct kap_alerts *a)
 
 void alerts_convert_old(struct kap_alerts *a)
 {
-    if (a->loaded)
+    if (a->is_loaded)
         convert_file(a);
-    if (!a->old)
+    if (!a->old_records)
         return;
-    if (a->loaded)
+    if (a->is_loaded)
         convert_contacts(a);
-    kap_map_free(a->old->by_key);
-    kap_arena_free(a->old->arena);
-    kap_free(KAP_STEAL(a->old));
+    kap_map_free(a->old_records->by_key);
+    kap_arena_free(a->old_records->arena);
+    kap_free(KAP_STEAL(a->old_records));
 }

@@ -2,27 +2,27 @@
 
 #include "base/mem.h"
 
-enum { FEWEST = KAP_BACKLOG_MAX / 4 };
+enum { ALLOWANCE_MIN = KAP_BACKLOG_MAX / 4 };
 /* Tasks continue early, as their next events take a round trip between the members before they can be delivered. */
 enum { SHORT_AGAIN = KAP_BACKLOG_MAX / 8 * 7 };
 
 /* If many events have left the backlog in the last period, processors limit the rate and not an endpoint. Tasks then raise fewer
  * than are delivered, or the backlog and its cost would remain. So it is if the members are behind each other, although
  * few events leave then: each delivery waits for their answers. */
-static uint64_t allowance(const struct kap_backlog *b, uint64_t raised, uint64_t waiting, uint64_t unconfirmed)
+static uint64_t compute_allowance(const struct kap_backlog *b, uint64_t raised, uint64_t waiting, uint64_t unconfirmed)
 {
     if (unconfirmed >= KAP_BACKLOG_MAX)
-        return FEWEST;
+        return ALLOWANCE_MIN;
     const uint64_t had = b->waiting + (raised - b->raised);
     const uint64_t ended = had > waiting ? had - waiting : 0;
-    return KAP_BACKLOG_MAX - KAP_MIN(ended, (uint64_t)KAP_BACKLOG_MAX - FEWEST);
+    return KAP_BACKLOG_MAX - KAP_MIN(ended, (uint64_t)KAP_BACKLOG_MAX - ALLOWANCE_MIN);
 }
 
 bool kap_backlog_blocks(struct kap_backlog *b, uint64_t raised, uint64_t waiting, uint64_t unconfirmed, int64_t now_ns)
 {
     if (now_ns >= b->period_ends_ns) {
         b->period_ends_ns = now_ns + KAP_BACKLOG_PERIOD_NS;
-        b->allowed = allowance(b, raised, waiting, unconfirmed);
+        b->allowed = compute_allowance(b, raised, waiting, unconfirmed);
         b->raised = raised;
         b->waiting = waiting;
     }

@@ -38,7 +38,7 @@ struct kap_dead_letters *kap_dead_letters_new(struct kap_alert_db *db, struct ka
     return d;
 }
 
-static void done(struct letter *l)
+static void letter_done(struct letter *l)
 {
     kap_free(l->topic);
     kap_free(l->event);
@@ -53,36 +53,36 @@ void kap_dead_letters_free(struct kap_dead_letters *d)
     if (!d)
         return;
     for (size_t i = 0; i < d->n; i++)
-        done(&d->v[i]);
+        letter_done(&d->v[i]);
     kap_free(d->v);
     kap_free(d);
 }
 
-static void forget(struct kap_dead_letters *d, struct letter *l)
+static void delete_letter(struct kap_dead_letters *d, struct letter *l)
 {
     kap_alert_db_drop_dead(d->db, l->id);
-    done(l);
+    letter_done(l);
     const size_t at = (size_t)(l - d->v);
     memmove(l, l + 1, (--d->n - at) * sizeof *l);
 }
 
 /* A replay is recognised by the address of its event, so the letter must not share it with other deliveries. */
-static struct kap_event *copy_of(const struct kap_event *ev)
+static struct kap_event *copy_event(const struct kap_event *ev)
 {
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_event *copy;
-    kap_event_encode(ev, &blob);
-    return kap_event_decode(kap_buf_str(&blob), &copy, NULL) == KAP_OK ? copy : NULL;
+    kap_event_encode(ev, &encoded);
+    return kap_event_decode(kap_buf_str(&encoded), &copy, NULL) == KAP_OK ? copy : NULL;
 }
 
-static void keep(struct kap_dead_letters *d, const struct kap_event *ev, uint64_t id, int64_t time_ns,
-                 struct kap_str handler, struct kap_str error)
+static void append_letter(struct kap_dead_letters *d, const struct kap_event *ev, uint64_t id, int64_t time_ns,
+                          struct kap_str handler, struct kap_str error)
 {
     if (d->n == KAP_DEAD_LETTERS_MAX) {
         kap_log_often(KAP_LOG_WARN, "alert", "too many dead letters, the oldest one is deleted",
                       kap_kv_s("topic", d->v[0].topic), kap_kv_s("event", d->v[0].event),
                       kap_kv_s("handler", d->v[0].handler));
-        forget(d, &d->v[0]);
+        delete_letter(d, &d->v[0]);
     }
     KAP_GROW(d->v, d->cap, d->n + 1);
     d->v[d->n++] = (struct letter){
@@ -94,7 +94,7 @@ static void keep(struct kap_dead_letters *d, const struct kap_event *ev, uint64_
         .handler = kap_strndup(handler.p, handler.n),
         .error = kap_strndup(error.p, error.n),
         .level = ev->level,
-        .quarantined = kap_str_has_prefix(error, KAP_STR(KAP_QUARANTINED)) ? copy_of(ev) : NULL,
+        .quarantined = kap_str_has_prefix(error, KAP_STR(KAP_QUARANTINED)) ? copy_event(ev) : NULL,
     };
     d->last_id = KAP_MAX(d->last_id, id);
 }
@@ -107,11 +107,11 @@ void kap_dead_letters_load(struct kap_dead_letters *d, const struct kap_alert_de
         kap_log(KAP_LOG_ERROR, "store", "a dead letter could not be read", kap_kv_s("err", err.msg));
         return;
     }
-    keep(d, ev, letter->id, letter->time_ns, letter->handler, letter->error);
+    append_letter(d, ev, letter->id, letter->time_ns, letter->handler, letter->error);
     kap_event_unref(ev);
 }
 
-static uint64_t next_id(const struct kap_dead_letters *d, int64_t wall_ns)
+static uint64_t make_id(const struct kap_dead_letters *d, int64_t wall_ns)
 {
     const uint64_t now = (uint64_t)(wall_ns / KAP_MS);
     return KAP_MAX(now, (d->last_id >> MEMBER_BITS) + 1) << MEMBER_BITS | d->member;
@@ -120,18 +120,18 @@ static uint64_t next_id(const struct kap_dead_letters *d, int64_t wall_ns)
 void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                           const char *error, int64_t wall_ns)
 {
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    kap_event_encode(ev, &blob);
-    const struct kap_alert_dead letter = { .id = next_id(d, wall_ns),
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    kap_event_encode(ev, &encoded);
+    const struct kap_alert_dead letter = { .id = make_id(d, wall_ns),
                                            .time_ns = wall_ns,
                                            .handler = handler,
                                            .error = kap_str(error),
-                                           .blob = kap_buf_str(&blob) };
+                                           .blob = kap_buf_str(&encoded) };
     kap_alert_db_put_dead(d->db, &letter);
-    keep(d, ev, letter.id, wall_ns, handler, letter.error);
+    append_letter(d, ev, letter.id, wall_ns, handler, letter.error);
 }
 
-static struct letter *find(const struct kap_dead_letters *d, uint64_t id)
+static struct letter *find_letter(const struct kap_dead_letters *d, uint64_t id)
 {
     for (size_t i = 0; i < d->n; i++)
         if (d->v[i].id == id)
@@ -139,7 +139,7 @@ static struct letter *find(const struct kap_dead_letters *d, uint64_t id)
     return NULL;
 }
 
-static enum kap_status unknown(uint64_t id, struct kap_error *err)
+static enum kap_status fail_unknown_letter(uint64_t id, struct kap_error *err)
 {
     return kap_fail(err, KAP_ENOTFOUND, "unknown dead letter: %llu", (unsigned long long)id);
 }
@@ -147,14 +147,14 @@ static enum kap_status unknown(uint64_t id, struct kap_error *err)
 enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,
                                       struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    const enum kap_status st = kap_alert_db_dead_blob(d->db, id, &blob, err);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    const enum kap_status st = kap_alert_db_read_dead_event(d->db, id, &encoded, err);
     if (st != KAP_OK)
-        return st == KAP_ENOTFOUND ? unknown(id, err) : st;
-    return kap_event_decode(kap_buf_str(&blob), ret, err);
+        return st == KAP_ENOTFOUND ? fail_unknown_letter(id, err) : st;
+    return kap_event_decode(kap_buf_str(&encoded), ret, err);
 }
 
-static void replay(struct kap_dead_letters *d, struct letter *l, struct kap_event *ev)
+static void replay_letter(struct kap_dead_letters *d, struct letter *l, struct kap_event *ev)
 {
     if (l->replaying)
         return; /* the request was repeated, as the response was lost */
@@ -165,10 +165,10 @@ static void replay(struct kap_dead_letters *d, struct letter *l, struct kap_even
 enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
                                         struct kap_error *err)
 {
-    struct letter *l = find(d, id);
+    struct letter *l = find_letter(d, id);
     if (!l)
-        return unknown(id, err);
-    replay(d, l, ev);
+        return fail_unknown_letter(id, err);
+    replay_letter(d, l, ev);
     return KAP_OK;
 }
 
@@ -185,19 +185,19 @@ void kap_dead_letters_release(struct kap_dead_letters *d)
         if (kap_is_quarantined(&work) ||
             kap_is_quarantined(&(struct kap_work){ KAP_WORK_HANDLER, { ev->topic, kap_str(l->handler) } }))
             continue;
-        replay(d, l, ev);
+        replay_letter(d, l, ev);
         kap_event_unref(KAP_STEAL(l->quarantined));
     }
 }
 
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err)
 {
-    struct letter *l = find(d, id);
+    struct letter *l = find_letter(d, id);
     if (!l)
-        return unknown(id, err);
+        return fail_unknown_letter(id, err);
     if (l->replaying)
         return kap_fail(err, KAP_ESTATE, "dead letter %llu is being replayed", (unsigned long long)id);
-    forget(d, l);
+    delete_letter(d, l);
     return KAP_OK;
 }
 
@@ -211,7 +211,7 @@ bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event
     if (!l)
         return false;
     if (verdict == KAP_SENT) {
-        forget(d, l);
+        delete_letter(d, l);
         return true;
     }
     if (verdict == KAP_RETRY)

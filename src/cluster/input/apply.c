@@ -24,7 +24,7 @@ struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes
     return item;
 }
 
-static size_t size_of(const struct cluster_input_item *item)
+static size_t get_item_size(const struct cluster_input_item *item)
 {
     return sizeof *item + item->n;
 }
@@ -35,7 +35,7 @@ static void add_item(struct kap_cluster_input *o, struct cluster_input_item *ite
     item->next = NULL;
     *(o->items ? &o->last_item->next : &o->items) = item;
     o->last_item = item;
-    o->item_bytes += size_of(item);
+    o->item_bytes += get_item_size(item);
 }
 
 /* This member then continues as if it had been away. */
@@ -49,31 +49,31 @@ static void drop_entries(struct kap_cluster_input *o)
         else
             add_item(o, item);
     }
-    struct cluster_input_item *joined = cluster_input_item_new(ITEM_JOINED, KAP_STR(""));
+    struct cluster_input_item *joined = cluster_input_item_new(ITEM_JOINED_VIEW, KAP_STR(""));
     joined->epoch = ++o->epoch;
     add_item(o, joined);
 }
 
-static void report_full(void *order)
+static void report_full(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     if (o->is_closed)
         return;
     kap_lock(&o->lock);
     const bool is_full = o->item_bytes >= FULL_BYTES;
     kap_unlock(&o->lock);
-    kap_replog_set_full(o->delivery, is_full);
-    kap_alerts_touch(o->opts.alerts);
+    kap_replog_set_full(o->replog, is_full);
+    kap_alerts_schedule_work(o->opts.alerts);
 }
 
-void cluster_input_queue(struct kap_cluster_input *o, struct cluster_input_item *item)
+void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     kap_lock(&o->lock);
-    const bool is_taken = !o->is_stopping, was_full = o->item_bytes >= FULL_BYTES;
-    const bool is_stuck = is_taken && o->item_bytes >= STUCK_BYTES && item->kind == ITEM_ENTRY;
+    const bool is_accepted = !o->is_stopping, was_full = o->item_bytes >= FULL_BYTES;
+    const bool is_stuck = is_accepted && o->item_bytes >= STUCK_BYTES && item->kind == ITEM_ENTRY;
     if (is_stuck)
         drop_entries(o);
-    if (is_taken)
+    if (is_accepted)
         add_item(o, item);
     if (was_full != (o->item_bytes >= FULL_BYTES))
         kap_loop_post(o->opts.loop, report_full, o);
@@ -82,9 +82,9 @@ void cluster_input_queue(struct kap_cluster_input *o, struct cluster_input_item 
     if (is_stuck)
         kap_log_often(KAP_LOG_ERROR, "cluster",
                       "the tasks of this member do not keep up with those of the others, and miss points");
-    if (!is_taken && item->committed)
-        cluster_input_answer(o, item->committed, true);
-    if (!is_taken)
+    if (!is_accepted && item->committed)
+        cluster_input_complete_write(o, item->committed, true);
+    if (!is_accepted)
         kap_free(item);
 }
 
@@ -98,7 +98,7 @@ static struct cluster_input_item *take_item(struct kap_cluster_input *o)
     if (item) {
         const bool was_full = o->item_bytes >= FULL_BYTES;
         o->items = item->next;
-        o->item_bytes -= size_of(item);
+        o->item_bytes -= get_item_size(item);
         if (was_full && o->item_bytes < FULL_BYTES)
             kap_loop_post(o->opts.loop, report_full, o);
     }
@@ -122,21 +122,21 @@ bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns)
 
 /* ---- entries ---- */
 
-static void wake(void *sem)
+static void post_semaphore(void *sem)
 {
     sem_post(sem);
 }
 
 /* A stop does not wait for room: what is queued here is limited as well, and other members have committed it. */
-static void await_room(struct kap_cluster_input *o, const struct kap_input *in)
+static void await_engine_space(struct kap_cluster_input *o, const struct kap_input *in)
 {
-    while (!is_stopping(o) && !kap_engine_has_room(o->opts.engine, in, wake, &o->room)) {
-        kap_sem_wait(&o->room);
-        (void)kap_engine_cancel_wait(o->opts.engine, &o->room);
+    while (!is_stopping(o) && !kap_engine_has_capacity(o->opts.engine, in, post_semaphore, &o->engine_space)) {
+        kap_sem_wait(&o->engine_space);
+        (void)kap_engine_cancel_wait(o->opts.engine, &o->engine_space);
     }
 }
 
-static struct kap_input *parse(struct kap_cluster_input *o, struct kap_str bytes)
+static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str bytes)
 {
     struct kap_input *in = NULL;
     struct kap_write w;
@@ -157,23 +157,23 @@ static size_t remove_copies(struct kap_cluster_input *o, struct kap_str bytes, s
     const size_t n = b->n;
     const bool is_missed = o->merge.exchange.from != NULL;
     const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
-    KAP_AUTO_FREE struct kap_dedup_marker *marks = is_missed ? kap_dedup_window_keep_missing(&o->merge.exchange, b)
-                                                             : kap_dedup_markers_read(trailer.marks, n);
-    const struct kap_dedup_window_entry e = { position_ns, marks,
+    KAP_AUTO_FREE struct kap_dedup_marker *markers = is_missed ? kap_dedup_window_keep_missing(&o->merge.exchange, b)
+                                                               : kap_dedup_markers_read(trailer.markers, n);
+    const struct kap_dedup_window_entry e = { position_ns, markers,
                                               trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
                                               .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
-    cluster_input_watch_dated(o, b, &e, trailer.sender);
-    if (o->known)
-        kap_dedup_window_add(o->known, b, &e);
+    cluster_input_check_dated_lines(o, b, &e, trailer.sender);
+    if (o->window)
+        kap_dedup_window_add(o->window, b, &e);
     const size_t copies = is_missed ? 0 : n - b->n;
     for (size_t i = 0; i < o->merge.nformer; i++)
-        kap_dedup_window_remove_from(o->merge.former[i], b, &e);
+        kap_dedup_window_remove_from(o->merge.former_windows[i], b, &e);
     o->received++;
     o->repeated += b->n < n;
     return copies;
 }
 
-static bool is_set_aside(const struct kap_work *entry)
+static bool is_quarantined(const struct kap_work *entry)
 {
     struct kap_error err;
     if (kap_quarantine_check(entry, &err) == KAP_OK)
@@ -192,79 +192,79 @@ static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const st
     o->has_entries = true;
 }
 
-void cluster_input_apply(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
-                         const struct kap_entry_time *at)
+void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
+                               const struct kap_entry_time *at)
 {
     const int64_t run_ns = cluster_input_read_change(bytes);
-    const struct kap_work entry = cluster_input_work_on(bytes, digest);
+    const struct kap_work entry = cluster_input_describe_work(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
     note_gap(o, bytes, at);
-    const bool is_notice = cluster_input_apply_control_entry(o, bytes, at->clock_ns);
-    struct kap_input *in = run_ns || is_notice || is_set_aside(&work) ? NULL : parse(o, bytes);
+    const bool is_control = cluster_input_apply_control_entry(o, bytes, at->clock_ns);
+    struct kap_input *in = run_ns || is_control || is_quarantined(&work) ? NULL : parse_entry(o, bytes);
     if (in)
-        await_room(o, in);
-    kap_lock(&o->known_lock);
+        await_engine_space(o, in);
+    kap_lock(&o->window_lock);
     if (in)
         cluster_input_count_copies(o, bytes, remove_copies(o, bytes, kap_input_points(in), at->position_ns));
     kap_engine_apply(o->opts.engine, in, at);
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;
-    o->known_since_ns = o->known ? kap_dedup_window_since(o->known) : at->position_ns;
-    kap_unlock(&o->known_lock);
+    o->window_since_ns = o->window ? kap_dedup_window_since(o->window) : at->position_ns;
+    kap_unlock(&o->window_lock);
     if (run_ns < 0)
         cluster_input_apply_sideloads(bytes, at);
     else if (run_ns)
-        kap_transfer_change_is_due(o->state_transfer, run_ns);
+        kap_transfer_apply_change_entry(o->state_transfer, run_ns);
 }
 
-static void forget_points(struct kap_cluster_input *o)
+static void free_window(struct kap_cluster_input *o)
 {
-    kap_lock(&o->known_lock);
-    kap_dedup_window_free(KAP_STEAL(o->known));
-    kap_unlock(&o->known_lock);
+    kap_lock(&o->window_lock);
+    kap_dedup_window_free(KAP_STEAL(o->window));
+    kap_unlock(&o->window_lock);
 }
 
-static void process(struct kap_cluster_input *o, struct cluster_input_item *item)
+static void process_item(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     switch (item->kind) {
     case ITEM_ENTRY:
         if (cluster_input_needs_merge(&o->merge, item->at.position_ns))
             cluster_input_begin_merge(o, &item->at);
         if (!o->merge.is_abandoned)
-            cluster_input_apply(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
+            cluster_input_apply_entry(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
         break;
-    case ITEM_ANSWER:
+    case ITEM_COMMITTED:
         if (o->merge.is_abandoned)
             cluster_input_repeat_or_refuse_write(o, item->committed);
         else
-            cluster_input_answer(o, item->committed, true);
+            cluster_input_complete_write(o, item->committed, true);
         break;
-    case ITEM_BEGAN:
-    case ITEM_JOINED:
+    case ITEM_BEGAN_VIEW:
+    case ITEM_JOINED_VIEW:
         o->merge.epoch = item->epoch;
         o->merge.is_abandoned = false;
-        o->merge.is_due = item->kind == ITEM_JOINED;
-        if (item->kind == ITEM_BEGAN)
+        o->merge.is_due = item->kind == ITEM_JOINED_VIEW;
+        if (item->kind == ITEM_BEGAN_VIEW)
             cluster_input_end_merge(o);
         break;
-    case ITEM_MEMBERS: cluster_input_recall_points(o, item->at.position_ns); break;
+    case ITEM_HAS_MEMBERS: cluster_input_restore_window(o, item->at.position_ns); break;
     case ITEM_ALONE:
         cluster_input_end_merge(o);
-        forget_points(o);
+        free_window(o);
         o->has_entries = false;
         break;
     }
     cluster_input_continue_merge(o);
 }
 
-void *cluster_input_apply_all(void *order)
+void *cluster_input_run_apply_thread(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     for (struct cluster_input_item *item; (item = take_item(o)); kap_free(item))
-        process(o, item);
-    kap_dedup_window_free(KAP_STEAL(o->merge.theirs));
-    cluster_input_drop_former(&o->merge);
-    cluster_input_store_known_at_stop(o);
-    forget_points(o);
+        process_item(o, item);
+    kap_dedup_window_free(KAP_STEAL(o->merge.view_window));
+    cluster_input_free_former_windows(&o->merge);
+    cluster_input_store_window_at_stop(o);
+    free_window(o);
     return NULL;
 }

@@ -8,30 +8,31 @@ bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_wr
 {
     uint64_t lowest = UINT64_MAX, highest = 0;
     for (size_t i = 0; a->table && i < t->n; i++) {
-        const struct kap_tally had = kap_dedup_window_find(a->table, &t->keys[i]);
-        if (had.count) {
-            lowest = KAP_MIN(lowest, had.number);
-            highest = KAP_MAX(highest, had.number);
+        const struct kap_dedup_record latest = kap_dedup_window_find(a->table, &t->keys[i]);
+        if (latest.count) {
+            lowest = KAP_MIN(lowest, latest.number);
+            highest = KAP_MAX(highest, latest.number);
         }
     }
     /* The newest ticket is the first one. */
-    for (struct kap_dedup_write *open = LIST_FIRST(&a->open), *next; open && open->first + open->n > lowest;
+    for (struct kap_dedup_write *open = LIST_FIRST(&a->open), *next; open && open->first_record + open->n > lowest;
          open = next) {
         next = LIST_NEXT(open, link);
-        if (open->first <= highest && open->has_left(open->ctx))
+        if (open->first_record <= highest && open->has_client_left(open->ctx))
             kap_arrivals_close_write(a, open, false);
     }
     return highest > 0;
 }
 
 /* A client's first write of a point may repeat one that the previous process did not confirm, so it begins at 0 in any case. */
-static void number_point(struct kap_arrivals *a, const struct kap_arrival *key, struct kap_dedup_marker *m,
+static void number_point(struct kap_arrivals *a, const struct kap_dedup_key *key, struct kap_dedup_marker *m,
                          uint64_t first)
 {
-    const struct kap_tally had = kap_dedup_window_find(a->table, key);
-    const bool continues = kap_dedup_marker_has_own_key(m) || (had.count && had.number < first);
-    m->earlier = KAP_MAX(had.count, continues ? m->earlier : 0);
-    kap_dedup_window_put(a->table, key, (struct kap_tally){ .position_ns = a->position_ns, .count = m->earlier + 1 });
+    const struct kap_dedup_record latest = kap_dedup_window_find(a->table, key);
+    const bool continues = kap_dedup_marker_has_own_key(m) || (latest.count && latest.number < first);
+    m->earlier = KAP_MAX(latest.count, continues ? m->earlier : 0);
+    kap_dedup_window_put(a->table, key,
+                         (struct kap_dedup_record){ .position_ns = a->position_ns, .count = m->earlier + 1 });
 }
 
 void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, int64_t position_ns)
@@ -43,37 +44,37 @@ void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *
     a->position_ns = position_ns;
     const uint64_t first = kap_dedup_window_get_next_number(a->table);
     size_t plain = 0;
-    while (plain < t->n && t->marks[plain].earlier == 0)
+    while (plain < t->n && t->markers[plain].earlier == 0)
         plain++;
     for (size_t i = 0; i < t->n; i++) {
         if (i < plain)
             i += kap_dedup_window_put_newest(a->table, t->keys + i, plain - i, position_ns);
         if (i < t->n)
-            number_point(a, &t->keys[i], &t->marks[i], first);
+            number_point(a, &t->keys[i], &t->markers[i], first);
     }
-    if (t->has_left) {
-        t->first = first;
+    if (t->has_client_left) {
+        t->first_record = first;
         LIST_INSERT_HEAD(&a->open, t, link);
     }
 }
 
 void kap_arrivals_close_write(struct kap_arrivals *a, struct kap_dedup_write *t, bool is_confirmed)
 {
-    if (!t->first)
+    if (!t->first_record)
         return;
-    t->first = 0;
+    t->first_record = 0;
     LIST_REMOVE(t, link);
     for (size_t i = 0; i < t->n && !is_confirmed; i++) {
         const uint32_t count = kap_dedup_window_find(a->table, &t->keys[i]).count;
         if (count)
             kap_dedup_window_put(a->table, &t->keys[i],
-                                 (struct kap_tally){ .position_ns = a->position_ns, .count = count - 1 });
+                                 (struct kap_dedup_record){ .position_ns = a->position_ns, .count = count - 1 });
     }
 }
 
 void kap_dedup_write_done(struct kap_dedup_write *t)
 {
-    assert(!t->first);
+    assert(!t->first_record);
     kap_free(t->keys);
-    kap_free(t->marks);
+    kap_free(t->markers);
 }

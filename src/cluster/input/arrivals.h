@@ -10,14 +10,14 @@
 #include <sys/queue.h>
 
 struct kap_dedup_write { /* the points of one write; zeros: they get no numbers */
-    struct kap_arrival *keys;
+    struct kap_dedup_key *keys;
     struct kap_dedup_marker
-        *marks; /* Before the numbering, `earlier` is the number at which to continue, if that is higher. */
+        *markers; /* Before the numbering, `earlier` is the number at which to continue, if that is higher. */
     size_t n;
-    bool (*has_left)(void *ctx); /* whether its client has stopped waiting; NULL: there is no client */
+    bool (*has_client_left)(void *ctx); /* whether its client has stopped waiting; NULL: there is no client */
     void *ctx;
 
-    uint64_t first; /* the number of its first record while it is open, else 0 */
+    uint64_t first_record; /* the number of its first record while it is open, else 0 */
     LIST_ENTRY(kap_dedup_write) link;
 };
 

@@ -9,14 +9,14 @@
 
 #include <stdio.h>
 
-#define UNCOMMITTED_NS \
+#define UNNOTICED_PARTITION_NS \
     (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
 #define LAST_WRITES_NS KAP_S /* at a stop */
 
 /* ---- members and views ---- */
 
 /* Under the lock. NULL: it is not listed. */
-static struct cluster_input_member *member_named(struct kap_cluster_input *o, struct kap_str id)
+static struct cluster_input_member *find_listed_member(struct kap_cluster_input *o, struct kap_str id)
 {
     for (size_t i = 0; i < o->nmembers; i++)
         if (kap_str_is(id, o->members[i].id))
@@ -27,10 +27,10 @@ static struct cluster_input_member *member_named(struct kap_cluster_input *o, st
 bool cluster_input_find_member(struct kap_cluster_input *o, struct kap_str id, struct cluster_input_member *ret)
 {
     kap_lock(&o->lock);
-    const struct cluster_input_member *m = member_named(o, id);
-    *ret = m ? *m : (struct cluster_input_member){ .in_view = false };
+    const struct cluster_input_member *m = find_listed_member(o, id);
+    *ret = m ? *m : (struct cluster_input_member){ .is_in_view = false };
     kap_unlock(&o->lock);
-    return ret->in_view;
+    return ret->is_in_view;
 }
 
 size_t cluster_input_copy_view(struct kap_cluster_input *o, kap_uuid ret[static KAP_MEMBERS_MAX])
@@ -48,21 +48,21 @@ bool cluster_input_is_linked(struct kap_cluster_input *o, const char *member)
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
         if (strcmp(peers[i].id, member) == 0)
-            return peers[i].linked;
+            return peers[i].is_linked;
     return false;
 }
 
 bool cluster_input_is_in_sync(const struct kap_cluster_input *o)
 {
-    return o->merged == o->epoch;
+    return o->synced_epoch == o->epoch;
 }
 
 /* A member that has not merged has not exchanged its input with the view, so it is still apart since the earlier position. */
-static void note_view(struct kap_cluster_input *o, bool has_merged)
+static void update_view(struct kap_cluster_input *o, bool has_merged)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    const size_t n = kap_replog_view(o->delivery, ids, KAP_COUNT(ids));
-    const int64_t apart_ns = kap_replog_position(o->delivery) - UNCOMMITTED_NS;
+    const size_t n = kap_replog_view(o->replog, ids, KAP_COUNT(ids));
+    const int64_t common_until_ns = kap_replog_position(o->replog) - UNNOTICED_PARTITION_NS;
     kap_lock(&o->lock);
     bool has_changed = n != o->nview;
     o->nview = n;
@@ -77,9 +77,9 @@ static void note_view(struct kap_cluster_input *o, bool has_merged)
         bool in_view = false;
         for (size_t i = 0; i < n && !in_view; i++)
             in_view = kap_str_is(ids[i], m->id);
-        if (m->in_view && !in_view && has_merged)
-            m->apart_ns = apart_ns;
-        m->in_view = in_view;
+        if (m->is_in_view && !in_view && has_merged)
+            m->common_until_ns = common_until_ns;
+        m->is_in_view = in_view;
     }
     kap_unlock(&o->lock);
     if (has_changed)
@@ -88,29 +88,29 @@ static void note_view(struct kap_cluster_input *o, bool has_merged)
 
 static void set_has_members(struct kap_cluster_input *o, bool has_members, int64_t position_ns)
 {
-    struct cluster_input_item *item = cluster_input_item_new(has_members ? ITEM_MEMBERS : ITEM_ALONE, KAP_STR(""));
+    struct cluster_input_item *item = cluster_input_item_new(has_members ? ITEM_HAS_MEMBERS : ITEM_ALONE, KAP_STR(""));
     item->at.position_ns = position_ns;
     o->has_members = has_members;
     if (has_members) {
-        kap_engine_begin_order(o->opts.engine, cluster_input_tick, o);
-        kap_replog_had_input(o->delivery, position_ns, kap_engine_count(o->opts.engine) > 0);
+        kap_engine_begin_ordered_input(o->opts.engine, cluster_input_propose_tick, o);
+        kap_replog_note_local_input(o->replog, position_ns, kap_engine_count(o->opts.engine) > 0);
     } else {
-        kap_engine_end_order(o->opts.engine);
+        kap_engine_end_ordered_input(o->opts.engine);
         cluster_input_store_responses_from(o, 0);
         o->has_all_responses = false;
-        o->loaded_from_ns = 0;
+        o->responses_from_ns = 0;
     }
-    cluster_input_queue(o, item);
+    cluster_input_queue_item(o, item);
 }
 
 /* `apart_ns`: of members that are new in the list. */
-static void set_members(struct kap_cluster_input *o, const struct kap_peer *peers, size_t n, int64_t apart_ns)
+static void set_members(struct kap_cluster_input *o, const struct kap_peer *peers, size_t n, int64_t common_until_ns)
 {
     struct cluster_input_member members[KAP_MEMBERS_MAX] = { 0 };
     kap_lock(&o->lock);
     for (size_t i = 0; i < n; i++) {
-        const struct cluster_input_member *known = member_named(o, kap_str(peers[i].id));
-        members[i] = known ? *known : (struct cluster_input_member){ .apart_ns = apart_ns };
+        const struct cluster_input_member *listed = find_listed_member(o, kap_str(peers[i].id));
+        members[i] = listed ? *listed : (struct cluster_input_member){ .common_until_ns = common_until_ns };
         memcpy(members[i].id, peers[i].id, sizeof members[i].id);
     }
     memcpy(o->members, members, n * sizeof *members);
@@ -120,12 +120,12 @@ static void set_members(struct kap_cluster_input *o, const struct kap_peer *peer
         set_has_members(o, true, kap_engine_position(o->opts.engine));
     else if (n > 0 &&
              o->is_alone) /* Steady writes have kept it in the log. They must not let it win against the cluster. */
-        kap_replog_had_input(o->delivery, 0, kap_engine_count(o->opts.engine) > 0);
+        kap_replog_note_local_input(o->replog, 0, kap_engine_count(o->opts.engine) > 0);
     o->is_alone = n == 0;
     o->views = UINT64_MAX;
 }
 
-void kap_cluster_input_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n)
+void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     size_t npeers = 0;
@@ -134,15 +134,15 @@ void kap_cluster_input_members(struct kap_cluster_input *o, const struct kap_mem
             continue;
         struct kap_peer *p = &peers[npeers++];
         snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(members[i].id));
-        p->linked = members[i].linked;
+        p->is_linked = members[i].linked;
     }
     set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - CLUSTER_INPUT_SPREAD_NS);
 }
 
 /* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
-bool kap_cluster_input_waits(struct kap_cluster_input *o, struct kap_buf *why)
+bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why)
 {
-    if (!o->has_members || o->merged != 0)
+    if (!o->has_members || o->synced_epoch != 0)
         return false;
     kap_buf_adds(why, "this member has just started, and looks for the others");
     return true;
@@ -150,52 +150,52 @@ bool kap_cluster_input_waits(struct kap_cluster_input *o, struct kap_buf *why)
 
 /* ---- the replicated log, on the loop ---- */
 
-static void on_entry(void *order, const struct kap_replog_entry *e)
+static void on_entry(void *cluster_input, const struct kap_replog_entry *e)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
     if (!o->has_all_responses) /* This is done once, as each join fetches the missed responses. */
-        cluster_input_store_responses_from(o, o->loaded_from_ns ? o->loaded_from_ns : e->position_ns);
+        cluster_input_store_responses_from(o, o->responses_from_ns ? o->responses_from_ns : e->position_ns);
     o->has_all_responses = true;
     cluster_input_note_entry(o, e);
     struct cluster_input_item *item = cluster_input_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns,
                                         cluster_input_is_resubmitted(e->bytes) };
     item->digest = e->digest;
-    cluster_input_queue(order, item);
+    cluster_input_queue_item(cluster_input, item);
 }
 
-static void on_step(void *order, enum kap_replog_step step)
+static void on_view_change(void *cluster_input, enum kap_replog_step step)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     const bool has_merged = cluster_input_is_in_sync(o);
     const unsigned epoch = ++o->epoch;
-    note_view(o, has_merged);
+    update_view(o, has_merged);
     if (step == KAP_REPLOG_JOINED)
         o->joined_ns = kap_clock_wall(o->opts.clock);
     if (step == KAP_REPLOG_LEFT) {
         cluster_input_flag_resent(o);
         return;
     }
-    struct cluster_input_item *item = cluster_input_item_new(step == KAP_REPLOG_JOINED ? ITEM_JOINED : ITEM_BEGAN,
-                                                             KAP_STR(""));
+    struct cluster_input_item *item = cluster_input_item_new(
+        step == KAP_REPLOG_JOINED ? ITEM_JOINED_VIEW : ITEM_BEGAN_VIEW, KAP_STR(""));
     item->epoch = epoch;
-    cluster_input_queue(o, item);
+    cluster_input_queue_item(o, item);
 }
 
-static void on_answer(void *order, struct kap_replog_write *w, bool is_committed)
+static void on_write_result(void *cluster_input, struct kap_replog_write *w, bool is_committed)
 {
     struct cluster_input_write *write = (struct cluster_input_write *)(void *)w;
-    if (cluster_input_remove_trailer(order, write) && is_committed && !write->has_entry)
-        cluster_input_count_copies(order, w->bytes, write->points);
+    if (cluster_input_remove_trailer(cluster_input, write) && is_committed && !write->has_entry)
+        cluster_input_count_copies(cluster_input, w->bytes, write->points);
     if (!is_committed) {
-        cluster_input_answer(order, write, false);
+        cluster_input_complete_write(cluster_input, write, false);
         return;
     }
-    struct cluster_input_item *item = cluster_input_item_new(ITEM_ANSWER, KAP_STR(""));
+    struct cluster_input_item *item = cluster_input_item_new(ITEM_COMMITTED, KAP_STR(""));
     item->committed = write;
-    cluster_input_queue(order, item);
+    cluster_input_queue_item(cluster_input, item);
 }
 
 static bool has_writes(struct kap_cluster_input *o)
@@ -206,34 +206,34 @@ static bool has_writes(struct kap_cluster_input *o)
     return has;
 }
 
-static void on_ticked(void *order)
+static void on_ticked(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
-    kap_standby_service_set_side(o->opts.standby, kap_replog_get_side(o->delivery));
+    struct kap_cluster_input *o = cluster_input;
+    kap_standby_service_set_side(o->opts.standby, kap_replog_get_side(o->replog));
     if (!o->has_members)
         return;
-    const uint64_t views = kap_replog_stats(o->delivery).views;
+    const uint64_t views = kap_replog_stats(o->replog).views;
     if (views != o->views)
-        note_view(o, cluster_input_is_in_sync(o));
+        update_view(o, cluster_input_is_in_sync(o));
     o->views = views;
     if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
         set_has_members(o, false, 0);
 }
 
 /* A member brings only points from the time of the known ones. The oldest of those may be forgotten before it merges. */
-static int64_t judges_after(void *order)
+static int64_t get_evaluated_after(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     if (!cluster_input_is_in_sync(o) || kap_transfer_has_waiting_tasks(o->state_transfer))
         return 0;
-    const int64_t since_ns = KAP_MAX(o->known_since_ns, 1);
+    const int64_t since_ns = KAP_MAX(o->window_since_ns, 1);
     return since_ns + (o->applied_ns - since_ns) / 16;
 }
 
-static int64_t brings_after(void *order, size_t outside, int64_t apart_ns)
+static int64_t get_resubmitted_after(void *cluster_input, size_t outside, int64_t partitioned_ns)
 {
-    const struct kap_cluster_input *o = order;
-    if (o->opts.task_redundancy > 0 && (size_t)o->opts.task_redundancy <= outside && apart_ns < KAP_MOVE_NS)
+    const struct kap_cluster_input *o = cluster_input;
+    if (o->opts.task_redundancy > 0 && (size_t)o->opts.task_redundancy <= outside && partitioned_ns < KAP_MOVE_NS)
         return 0;
     return o->opts.log ? KAP_MAX(kap_input_log_stats(o->opts.log).complete_after_ns, 1) : INT64_MAX;
 }
@@ -245,53 +245,54 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *o)
     return o->has_members;
 }
 
-static bool is_in_sync(void *order, struct kap_str with)
+static bool is_in_sync(void *cluster_input, struct kap_str with)
 {
     struct cluster_input_member member;
-    return cluster_input_is_in_sync(order) && (with.n == 0 || cluster_input_find_member(order, with, &member));
+    return cluster_input_is_in_sync(cluster_input) &&
+           (with.n == 0 || cluster_input_find_member(cluster_input, with, &member));
 }
 
-static int64_t position(void *order)
+static int64_t get_position(void *cluster_input)
 {
-    return ((const struct kap_cluster_input *)order)->applied_ns;
+    return ((const struct kap_cluster_input *)cluster_input)->applied_ns;
 }
 
-static int64_t first_position(void *order)
+static int64_t get_first_position(void *cluster_input)
 {
-    return ((const struct kap_cluster_input *)order)->first_ns;
+    return ((const struct kap_cluster_input *)cluster_input)->first_ns;
 }
 
-static int64_t merged_position(void *order)
+static int64_t get_merged_position(void *cluster_input)
 {
-    return ((const struct kap_cluster_input *)order)->merged_ns;
+    return ((const struct kap_cluster_input *)cluster_input)->merged_ns;
 }
 
-static int64_t loaded_responses(void *order)
+static int64_t get_responses_position(void *cluster_input)
 {
-    return ((const struct kap_cluster_input *)order)->loaded_from_ns;
+    return ((const struct kap_cluster_input *)cluster_input)->responses_from_ns;
 }
 
-static void set_refuses(void *order, bool refuses)
+static void set_refusing_clients(void *cluster_input, bool refuses)
 {
-    ((struct kap_cluster_input *)order)->refuses = refuses;
+    ((struct kap_cluster_input *)cluster_input)->is_refusing_clients = refuses;
 }
 
-struct kap_transfer_feed kap_cluster_input_feed(struct kap_cluster_input *o)
+struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o)
 {
     return (struct kap_transfer_feed){ o,
                                        is_in_sync,
-                                       position,
-                                       first_position,
-                                       merged_position,
-                                       loaded_responses,
-                                       cluster_input_give_input,
+                                       get_position,
+                                       get_first_position,
+                                       get_merged_position,
+                                       get_responses_position,
+                                       cluster_input_serve_merge_request,
                                        cluster_input_await_looped,
                                        cluster_input_propose_change,
-                                       set_refuses,
-                                       cluster_input_store_known };
+                                       set_refusing_clients,
+                                       cluster_input_store_window };
 }
 
-void kap_cluster_input_stats(struct kap_cluster_input *o, struct kap_stat_writer *w)
+void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w)
 {
     kap_stat_begin(w, "kapacitor_forwarding", NULL);
     kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)o->sent);
@@ -300,7 +301,7 @@ void kap_cluster_input_stats(struct kap_cluster_input *o, struct kap_stat_writer
     kap_stat(w, KAP_STAT_COUNTER, "copies", (int64_t)o->copies.points);
     kap_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)o->gaps);
     kap_stat(w, KAP_STAT_COUNTER, "not_answered", 0);
-    kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->joins);
+    kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->merges);
     kap_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)o->refused);
     kap_stat(w, KAP_STAT_COUNTER, "fetched", 0);
     kap_stat(w, KAP_STAT_GAUGE, "selects", 0);
@@ -314,20 +315,20 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
 {
     struct kap_cluster_input *o = *ret = KAP_NEW(struct kap_cluster_input);
     o->opts = *options;
-    o->delivery = kap_alerts_delivery(options->alerts);
+    o->replog = kap_alerts_get_replog(options->alerts);
     o->clock = kap_engine_clock(options->engine);
     o->epoch = 1;
-    o->process = kap_random_system_seed();
+    o->process_id = kap_random_system_seed();
     o->copies.by_database = kap_map_new();
-    kap_random_seed(&o->random, o->process);
+    kap_random_seed(&o->random, o->process_id);
     TAILQ_INIT(&o->proposed);
     kap_peers_serve(o->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD, cluster_input_read_sideloads, o);
     kap_mutex_init(&o->lock, "input/order");
-    kap_mutex_init(&o->known_lock, "input/order:known");
+    kap_mutex_init(&o->window_lock, "input/order:known");
     pthread_cond_init(&o->has_items, NULL);
-    pthread_cond_init(&o->has_room, NULL);
-    sem_init(&o->room, 0, 0);
-    kap_engine_order_control_entries(options->engine, cluster_input_propose_control_entry);
+    pthread_cond_init(&o->write_completed, NULL);
+    sem_init(&o->engine_space, 0, 0);
+    kap_engine_set_control_proposer(options->engine, cluster_input_propose_control_entry);
     cluster_input_load_responses(o);
     return cluster_input_watch_databases(o, err);
 }
@@ -339,13 +340,13 @@ enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_
     const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
     const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
     o->state_transfer = state_transfer;
-    kap_replog_set_reader(o->delivery, &(struct kap_replog_reader){ on_entry, on_step, on_answer, on_ticked,
-                                                                    cluster_input_store_response, o, judges_after,
-                                                                    brings_after, o->opts.median_clock });
-    kap_replog_load_input(o->delivery, kap_transfer_logged_position(state_transfer));
-    set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
-    o->runs = kap_thread_start(&o->thread, "cluster input", cluster_input_apply_all, o) == 0;
-    return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
+    kap_replog_set_reader(o->replog, &(struct kap_replog_reader){ on_entry, on_view_change, on_write_result, on_ticked,
+                                                                  cluster_input_store_response, o, get_evaluated_after,
+                                                                  get_resubmitted_after, o->opts.median_clock });
+    kap_replog_load_input(o->replog, kap_transfer_logged_position(state_transfer));
+    set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNNOTICED_PARTITION_NS);
+    o->is_running = kap_thread_start(&o->thread, "cluster input", cluster_input_run_apply_thread, o) == 0;
+    return o->is_running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
 }
 
 /* Under the lock. The points that wait for a task may cause further writes, by `kapacitorLoopback`. */
@@ -356,28 +357,28 @@ static bool expects_writes(const struct kap_cluster_input *o)
 
 void kap_cluster_input_stop(struct kap_cluster_input *o)
 {
-    if (!o || !o->runs)
+    if (!o || !o->is_running)
         return;
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + LAST_WRITES_NS;
     kap_lock(&o->lock);
     while (expects_writes(o) && kap_clock_mono(o->opts.clock) < until_ns)
-        (void)kap_cond_wait_for(&o->has_room, &o->lock, LAST_WRITES_NS / 100);
+        (void)kap_cond_wait_for(&o->write_completed, &o->lock, LAST_WRITES_NS / 100);
     o->is_stopping = true;
     kap_unlock(&o->lock);
     pthread_cond_signal(&o->has_items);
-    sem_post(&o->room);
+    sem_post(&o->engine_space);
     kap_thread_join(o->thread);
-    o->runs = false;
+    o->is_running = false;
 }
 
-void kap_cluster_input_refuse(struct kap_cluster_input *o)
+void kap_cluster_input_refuse_writes(struct kap_cluster_input *o)
 {
     kap_lock(&o->lock);
-    o->is_ended = true;
-    pthread_cond_broadcast(&o->has_room);
+    o->refuses_all_writes = true;
+    pthread_cond_broadcast(&o->write_completed);
     kap_unlock(&o->lock);
     cluster_input_propose_all(o);
-    kap_replog_refuse_writes(o->delivery);
+    kap_replog_refuse_writes(o->replog);
 }
 
 void kap_cluster_input_close(struct kap_cluster_input *o)
@@ -385,8 +386,8 @@ void kap_cluster_input_close(struct kap_cluster_input *o)
     if (!o)
         return;
     o->is_closed = true;
-    kap_cluster_input_refuse(o);
-    kap_replog_set_reader(o->delivery, &(struct kap_replog_reader){ 0 });
+    kap_cluster_input_refuse_writes(o);
+    kap_replog_set_reader(o->replog, &(struct kap_replog_reader){ 0 });
     kap_definitions_unregister(o->opts.definitions, KAP_DEFINITION_DATABASE);
 }
 
@@ -401,10 +402,10 @@ void kap_cluster_input_free(struct kap_cluster_input *o)
     cluster_input_free_by_database(o->databases);
     cluster_input_free_by_database(o->copies.by_database);
     kap_dedup_window_free(o->arrivals.table);
-    sem_destroy(&o->room);
-    pthread_cond_destroy(&o->has_room);
+    sem_destroy(&o->engine_space);
+    pthread_cond_destroy(&o->write_completed);
     pthread_cond_destroy(&o->has_items);
-    kap_mutex_destroy(&o->known_lock);
+    kap_mutex_destroy(&o->window_lock);
     kap_mutex_destroy(&o->lock);
     kap_free(o);
 }

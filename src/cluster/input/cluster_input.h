@@ -37,17 +37,18 @@ enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_
                                         struct kap_error *err);
 /* Waits for a moment until the writes so far are committed. No entry reaches the engine afterwards. Not on a running loop. */
 void kap_cluster_input_stop(struct kap_cluster_input *o);
-void kap_cluster_input_refuse(struct kap_cluster_input *o); /* all writes, also those that wait; the loop's thread */
-void kap_cluster_input_close(struct kap_cluster_input *o);  /* the loop's thread; NULL is fine */
-void kap_cluster_input_free(struct kap_cluster_input *o);   /* after the loop has drained; NULL is fine */
+void kap_cluster_input_refuse_writes(
+    struct kap_cluster_input *o);                          /* all writes, also those that wait; the loop's thread */
+void kap_cluster_input_close(struct kap_cluster_input *o); /* the loop's thread; NULL is fine */
+void kap_cluster_input_free(struct kap_cluster_input *o);  /* after the loop has drained; NULL is fine */
 
 /* Before the replicated log gets the same list. The loop's thread. */
-void kap_cluster_input_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
+void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
 
 /* The rest may be called on any thread. */
-struct kap_transfer_feed kap_cluster_input_feed(struct kap_cluster_input *o);
+struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o);
 /* Appends why this member is not ready. Returns false if it is ready. */
-bool kap_cluster_input_waits(struct kap_cluster_input *o, struct kap_buf *why);
-void kap_cluster_input_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
+bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
+void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
 
 #endif

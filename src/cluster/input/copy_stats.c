@@ -28,21 +28,21 @@ uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_st
 }
 
 /* The first such line of each entry is a sufficient sample, as the clients in question send each member the same body. */
-void cluster_input_watch_dated(struct kap_cluster_input *o, const struct kap_line_batch *b,
-                               const struct kap_dedup_window_entry *e, uint64_t sender)
+void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
+                                     const struct kap_dedup_window_entry *e, uint64_t sender)
 {
     size_t i = 0;
-    while (e->marks && i < b->n && e->marks[i].kind != KAP_DEDUP_MARKER_DATED)
+    while (e->markers && i < b->n && e->markers[i].kind != KAP_DEDUP_MARKER_DATED)
         i++;
-    if (!e->marks || i == b->n)
+    if (!e->markers || i == b->n)
         return;
     struct kap_line_batch one = *b;
-    struct kap_arrival point;
+    struct kap_dedup_key point;
     one.points += i;
     one.n = 1;
     kap_hash_points(&one, KAP_HASH_CURRENT, &point);
-    const uint64_t hash = kap_hash_key(&point, &(struct kap_dedup_marker){ KAP_DEDUP_MARKER_TIMELESS }).hash;
-    struct cluster_input_dated *seen = &o->copies.dated[hash % KAP_COUNT(o->copies.dated)];
+    const uint64_t hash = kap_hash_make_own_key(&point, &(struct kap_dedup_marker){ KAP_DEDUP_MARKER_TIMELESS }).hash;
+    struct cluster_input_dated_line *seen = &o->copies.dated[hash % KAP_COUNT(o->copies.dated)];
     const struct kap_str db = cluster_input_get_database_name(b);
     if (seen->hash == hash && seen->sender != sender && e->position_ns - seen->position_ns < CLUSTER_INPUT_SPREAD_NS &&
         cluster_input_get_database(o, db).equal_points == KAP_EQUAL_POINTS_AUTO)
@@ -51,5 +51,5 @@ void cluster_input_watch_dated(struct kap_cluster_input *o, const struct kap_lin
             "equal lines of \"%s\" without a time arrive at several members, and each counts: if they are copies, run "
             "'kapacitor-ctl equal-points once %.*s', otherwise 'kapacitor-ctl equal-points each %.*s'",
             one.points->series->family->name->s, KAP_STR_ARG(db), KAP_STR_ARG(db));
-    *seen = (struct cluster_input_dated){ hash, sender, e->position_ns };
+    *seen = (struct cluster_input_dated_line){ hash, sender, e->position_ns };
 }

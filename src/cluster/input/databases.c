@@ -76,10 +76,10 @@ static void read_databases(struct kap_cluster_input *o)
     cluster_input_free_by_database(all);
 }
 
-static void on_change(void *order, enum kap_definition_kind kind, struct kap_str id, bool remote)
+static void on_change(void *cluster_input, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
-    read_databases(order);
-    if (cluster_input_get_database(order, id).equal_points != KAP_EQUAL_POINTS_AUTO)
+    read_databases(cluster_input);
+    if (cluster_input_get_database(cluster_input, id).equal_points != KAP_EQUAL_POINTS_AUTO)
         kap_problem_end(KAP_PROBLEM_LINES_WITHOUT_TIME, id);
 }
 

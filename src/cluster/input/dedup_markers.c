@@ -3,7 +3,7 @@
 #include "base/data/binary.h"
 #include "base/mem.h"
 
-static const struct kap_dedup_marker zeros;
+static const struct kap_dedup_marker default_marker;
 
 static bool are_equal(const struct kap_dedup_marker *a, const struct kap_dedup_marker *b)
 {
@@ -20,18 +20,18 @@ static void write_run(struct kap_buf *out, size_t n, const struct kap_dedup_mark
 
 void kap_dedup_markers_append(struct kap_dedup_marker_writer *w, const struct kap_dedup_marker *v, size_t n)
 {
-    w->zeros += v ? 0 : n;
+    w->pending_defaults += v ? 0 : n;
     for (size_t i = 0, end = 0; v && i < n; i = end) {
         while (end < n && are_equal(&v[end], &v[i]))
             end++;
-        if (are_equal(&v[i], &zeros)) {
-            w->zeros += end - i;
+        if (are_equal(&v[i], &default_marker)) {
+            w->pending_defaults += end - i;
             continue;
         }
-        if (w->zeros)
-            write_run(&w->bytes, w->zeros, &zeros);
+        if (w->pending_defaults)
+            write_run(&w->bytes, w->pending_defaults, &default_marker);
         write_run(&w->bytes, end - i, &v[i]);
-        w->zeros = 0;
+        w->pending_defaults = 0;
         w->has_unique |= kap_dedup_marker_always_counts(&v[i]);
     }
 }

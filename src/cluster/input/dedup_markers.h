@@ -29,14 +29,14 @@ static inline bool kap_dedup_marker_always_counts(const struct kap_dedup_marker 
     return m->kind == KAP_DEDUP_MARKER_UNIQUE || m->kind == KAP_DEDUP_MARKER_DATED;
 }
 
-static inline bool kap_dedup_marker_has_own_key(const struct kap_dedup_marker *m) /* see kap_hash_key() */
+static inline bool kap_dedup_marker_has_own_key(const struct kap_dedup_marker *m) /* see kap_hash_make_own_key() */
 {
     return m->kind == KAP_DEDUP_MARKER_TIMELESS || m->kind == KAP_DEDUP_MARKER_LOOPED;
 }
 
 struct kap_dedup_marker_writer { /* zeroed at first; the owner frees `bytes` */
     struct kap_buf bytes;        /* stays empty while all marks are zeros */
-    size_t zeros;                /* marks that are not written yet */
+    size_t pending_defaults;     /* marks that are not written yet */
     bool has_unique;             /* A point always counts. */
 };
 

@@ -7,7 +7,7 @@
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
-#define COPY KAP_STR("known-points")
+#define WINDOW_NAME KAP_STR("known-points")
 #define RETRY_NS (5 * KAP_S)
 /* One gap may follow another. So each copy is followed by a pause of this many times its duration. */
 enum { PAUSE_FACTOR = 20 };
@@ -19,113 +19,114 @@ void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64
         kap_input_log_read_span(o->opts.log, o->opts.engine, after_ns, until_ns, fn, ctx);
 }
 
-static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
+static bool add_logged_points(void *window, int64_t position_ns, struct kap_line_batch *b)
 {
-    kap_dedup_window_add(known, b, &(struct kap_dedup_window_entry){ position_ns, .is_counted = true });
+    kap_dedup_window_add(window, b, &(struct kap_dedup_window_entry){ position_ns, .is_counted = true });
     return true;
 }
 
 /* True: the copy and the input log have all known points up to that gap. */
-static bool store_copy(struct kap_cluster_input *o, int64_t gap_ns, bool has_stopped)
+static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_stopped)
 {
-    KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    kap_lock(&o->known_lock);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    kap_lock(&o->window_lock);
     const int64_t position_ns = o->applied_ns;
-    const bool is_readable = o->known && (has_stopped || cluster_input_is_in_sync(o));
-    if (is_readable && gap_ns > kap_dedup_window_since(o->known))
-        kap_dedup_window_write(o->known, &copy);
-    kap_unlock(&o->known_lock);
-    if (copy.n == 0)
+    const bool is_readable = o->window && (has_stopped || cluster_input_is_in_sync(o));
+    if (is_readable && gap_ns > kap_dedup_window_since(o->window))
+        kap_dedup_window_write(o->window, &encoded);
+    kap_unlock(&o->window_lock);
+    if (encoded.n == 0)
         return is_readable;
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
     const char *dir = o->opts.data_dir;
     const int64_t began_ns = kap_clock_mono(o->opts.clock);
-    const bool is_stored = kap_checkpoint_write(dir, COPY, KAP_DEDUP_WINDOW_FORMAT, kap_buf_str(&copy), position_ns,
-                                                &temporary, &err) == KAP_OK &&
-                           kap_checkpoint_commit(dir, COPY, temporary, &err) == KAP_OK;
+    const bool is_stored = kap_checkpoint_write(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT, kap_buf_str(&encoded),
+                                                position_ns, &temporary, &err) == KAP_OK &&
+                           kap_checkpoint_commit(dir, WINDOW_NAME, temporary, &err) == KAP_OK;
     const int64_t now_ns = kap_clock_mono(o->opts.clock);
-    o->copy.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
+    o->stored_window.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
     if (!is_stored)
         kap_log_often(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
     return is_stored;
 }
 
 /* While a gap lasts, the disk may be full or too slow, so the copy waits for the end of the gap or for the stop. */
-static void store_known(struct kap_cluster_input *o, bool has_stopped)
+static void store_window_if_due(struct kap_cluster_input *o, bool has_stopped)
 {
     if (!o->opts.log || !o->has_members)
         return;
     const int64_t gap_ns = kap_input_log_stats(o->opts.log).complete_after_ns;
     const bool waits = gap_ns == INT64_MAX || !cluster_input_is_in_sync(o) ||
-                       kap_clock_mono(o->opts.clock) < o->copy.next_ns;
-    if (gap_ns != o->copy.gap_ns && (has_stopped || !waits) && store_copy(o, gap_ns, has_stopped))
-        o->copy.gap_ns = gap_ns;
+                       kap_clock_mono(o->opts.clock) < o->stored_window.next_ns;
+    if (gap_ns != o->stored_window.gap_ns && (has_stopped || !waits) && write_window(o, gap_ns, has_stopped))
+        o->stored_window.gap_ns = gap_ns;
 }
 
-void cluster_input_store_known(void *order)
+void cluster_input_store_window(void *cluster_input)
 {
-    store_known(order, false);
+    store_window_if_due(cluster_input, false);
 }
 
-void cluster_input_store_known_at_stop(struct kap_cluster_input *o)
+void cluster_input_store_window_at_stop(struct kap_cluster_input *o)
 {
-    store_known(o, true);
+    store_window_if_due(o, true);
 }
 
 /* NULL: there is no copy from after that position. */
-static struct kap_dedup_window *load_copy(struct kap_cluster_input *o, int64_t after_ns, int64_t *ret_position_ns)
+static struct kap_dedup_window *load_window(struct kap_cluster_input *o, int64_t after_ns, int64_t *ret_position_ns)
 {
-    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_error err;
     bool is_other_format;
     const char *dir = o->opts.data_dir;
-    enum kap_status st = o->opts.log
-                             ? kap_checkpoint_read(dir, COPY, KAP_DEDUP_WINDOW_FORMAT, &copy, &is_other_format, &err)
-                             : KAP_ENOTFOUND;
+    enum kap_status st = o->opts.log ? kap_checkpoint_read(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT, &encoded,
+                                                           &is_other_format, &err)
+                                     : KAP_ENOTFOUND;
     if (st == KAP_OK && is_other_format) {
-        kap_buf_reset(&copy);
-        st = kap_checkpoint_read(dir, COPY, KAP_DEDUP_WINDOW_FORMAT_1, &copy, &is_other_format, &err);
+        kap_buf_reset(&encoded);
+        st = kap_checkpoint_read(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT_1, &encoded, &is_other_format, &err);
     }
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
-    if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, COPY, ret_position_ns) ||
+    if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, WINDOW_NAME, ret_position_ns) ||
         *ret_position_ns <= after_ns)
         return NULL;
-    return kap_dedup_window_read(kap_buf_str(&copy));
+    return kap_dedup_window_read(kap_buf_str(&encoded));
 }
 
 /* With task-redundancy, an older release may have logged only some measurements. It has noted that as a gap, and stored no copy.
  * The states of tasks have the other points too, so other members must not bring these. */
-static bool may_have_selected(struct kap_cluster_input *o, const struct kap_input_log_stats *log, int64_t copy_ns)
+static bool may_have_logged_partly(struct kap_cluster_input *o, const struct kap_input_log_stats *log,
+                                   int64_t window_ns)
 {
     const int64_t redundancy = o->opts.task_redundancy;
     kap_lock(&o->lock);
     const int64_t members = (int64_t)o->nmembers + 1;
     kap_unlock(&o->lock);
-    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > copy_ns &&
+    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > window_ns &&
            log->was_complete_after_ns != INT64_MAX;
 }
 
-void cluster_input_recall_points(struct kap_cluster_input *o, int64_t position_ns)
+void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_ns)
 {
     const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
                                                        : (struct kap_input_log_stats){ 0 };
     const int64_t last_ns = KAP_MIN(log.last_ns, position_ns);
     int64_t since_ns;
-    struct kap_dedup_window *known = load_copy(o, last_ns - KAP_DEDUP_WINDOW_NS, &since_ns);
-    if (!known) {
+    struct kap_dedup_window *window = load_window(o, last_ns - KAP_DEDUP_WINDOW_NS, &since_ns);
+    if (!window) {
         since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_DEDUP_WINDOW_NS, log.first_ns - 1) : position_ns;
-        known = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, since_ns);
+        window = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, since_ns);
     }
-    cluster_input_read_log(o, since_ns, position_ns, recall, known);
-    if (may_have_selected(o, &log, since_ns))
-        kap_dedup_window_note_gap(known, log.was_complete_after_ns);
-    kap_lock(&o->known_lock);
-    kap_dedup_window_free(o->known);
-    o->known = known;
+    cluster_input_read_log(o, since_ns, position_ns, add_logged_points, window);
+    if (may_have_logged_partly(o, &log, since_ns))
+        kap_dedup_window_note_gap(window, log.was_complete_after_ns);
+    kap_lock(&o->window_lock);
+    kap_dedup_window_free(o->window);
+    o->window = window;
     /* A process that was killed has not logged its last points. */
-    o->recalled_ns = last_ns ? KAP_MIN(last_ns + CLUSTER_INPUT_SPREAD_NS, position_ns) : position_ns;
+    o->restored_until_ns = last_ns ? KAP_MIN(last_ns + CLUSTER_INPUT_SPREAD_NS, position_ns) : position_ns;
     o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
-    kap_unlock(&o->known_lock);
+    kap_unlock(&o->window_lock);
 }

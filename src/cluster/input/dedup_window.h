@@ -17,7 +17,7 @@ enum { KAP_DEDUP_WINDOW_POINTS = 4 << 20 };
 struct kap_dedup_window;
 
 /* `since_ns`: the position after which it is given all points. */
-struct kap_dedup_window *kap_dedup_window_new(size_t most_points, int64_t since_ns);
+struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns);
 void kap_dedup_window_free(struct kap_dedup_window *k); /* NULL is fine */
 
 /* ---- the points of an entry ---- */
@@ -25,7 +25,7 @@ void kap_dedup_window_free(struct kap_dedup_window *k); /* NULL is fine */
 struct kap_dedup_window_entry {
     int64_t position_ns;
     struct kap_dedup_marker
-        *marks; /* one for each point, and they are removed with their points; NULL: all are zeros */
+        *markers; /* one for each point, and they are removed with their points; NULL: all are zeros */
     enum kap_hash_version version;
     bool
         is_resent; /* Its member has left a view since, whose log may have it. So no point counts regardless of its number. */
@@ -47,18 +47,18 @@ struct kap_dedup_marker *kap_dedup_window_keep_missing(struct kap_dedup_window_e
 
 /* ---- single records ---- */
 
-struct kap_tally {
+struct kap_dedup_record {
     uint64_t number;     /* of the latest record of the point; 0: there is none */
-    int64_t position_ns; /* of that record; 0 if `count` is 1 and `has_origin` is false */
+    int64_t position_ns; /* of that record; 0 if `count` is 1 and `has_own_key` is false */
     uint32_t count;
-    bool has_origin; /* It was counted by kap_hash_key(). */
+    bool has_own_key; /* It was counted by kap_hash_make_own_key(). */
 };
 
-struct kap_tally kap_dedup_window_find(struct kap_dedup_window *k, const struct kap_arrival *p);
-void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_arrival *p,
-                          struct kap_tally tally); /* ignores `number` */
+struct kap_dedup_record kap_dedup_window_find(struct kap_dedup_window *k, const struct kap_dedup_key *p);
+void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key *p,
+                          struct kap_dedup_record record); /* ignores `number` */
 /* Records the first points, as long as each is later than all others of its stream. Returns how many these are. */
-size_t kap_dedup_window_put_newest(struct kap_dedup_window *k, const struct kap_arrival *points, size_t n,
+size_t kap_dedup_window_put_newest(struct kap_dedup_window *k, const struct kap_dedup_key *points, size_t n,
                                    int64_t position_ns);
 uint64_t kap_dedup_window_get_next_number(const struct kap_dedup_window *k);
 void kap_dedup_window_forget_before(struct kap_dedup_window *k, int64_t position_ns);

@@ -3,21 +3,21 @@
 
 #include "base/mem.h"
 
-struct part_of_batch {
+struct batch_chunk {
     struct kap_line_batch *b;
     const struct kap_dedup_window_entry *entry;
     uint64_t first; /* the number of the entry's first record */
     size_t at, n;   /* of its points in the batch */
     size_t kept;    /* points of the batch that stay, so far */
     bool is_hashed[KAP_HASH_VERSIONS];
-    struct kap_arrival (*points)[AT_A_TIME]; /* for each version; see hash_part() */
+    struct kap_dedup_key (*points)[POINTS_PER_CHUNK]; /* for each version; see hash_chunk() */
 };
 
 /* In parts, so that the hashes stay in the processor's first cache. False: the batch has ended. */
-static bool next_part(struct part_of_batch *p)
+static bool next_chunk(struct batch_chunk *p)
 {
     p->at += p->n;
-    p->n = KAP_MIN(p->b->n - p->at, (size_t)AT_A_TIME);
+    p->n = KAP_MIN(p->b->n - p->at, (size_t)POINTS_PER_CHUNK);
     memset(p->is_hashed, 0, sizeof p->is_hashed);
     if (p->n == 0)
         p->b->n = p->kept;
@@ -25,99 +25,99 @@ static bool next_part(struct part_of_batch *p)
 }
 
 /* The result is valid for the points that were not yet kept or left out. */
-static const struct kap_arrival *hash_part(struct part_of_batch *p, enum kap_hash_version version)
+static const struct kap_dedup_key *hash_chunk(struct batch_chunk *p, enum kap_hash_version version)
 {
     if (!p->is_hashed[version]) {
-        struct kap_line_batch part = *p->b;
-        part.points += p->at;
-        part.n = p->n;
-        kap_hash_points(&part, version, p->points[version]);
+        struct kap_line_batch chunk = *p->b;
+        chunk.points += p->at;
+        chunk.n = p->n;
+        kap_hash_points(&chunk, version, p->points[version]);
         p->is_hashed[version] = true;
     }
     return p->points[version];
 }
 
-static void keep_points(struct part_of_batch *p, size_t i, size_t n)
+static void keep_points(struct batch_chunk *p, size_t i, size_t n)
 {
-    struct kap_dedup_marker *marks = p->entry->marks;
+    struct kap_dedup_marker *markers = p->entry->markers;
     if (p->kept != p->at + i) {
         memmove(p->b->points + p->kept, p->b->points + p->at + i, n * sizeof *p->b->points);
-        if (marks)
-            memmove(marks + p->kept, marks + p->at + i, n * sizeof *marks);
+        if (markers)
+            memmove(markers + p->kept, markers + p->at + i, n * sizeof *markers);
     }
     p->kept += n;
 }
 
-static struct kap_tally find_version(struct kap_dedup_window *k, struct part_of_batch *p, size_t i,
-                                     enum kap_hash_version version)
+static struct kap_dedup_record find_version(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
+                                            enum kap_hash_version version)
 {
-    if (version != p->entry->version && k->versions.end[version] <= known_get_oldest_number(k))
-        return (struct kap_tally){ 0 };
-    const struct kap_arrival *points = hash_part(p, version);
+    if (version != p->entry->version && k->versions.end[version] <= dedup_window_get_oldest_number(k))
+        return (struct kap_dedup_record){ 0 };
+    const struct kap_dedup_key *points = hash_chunk(p, version);
     if (i + FETCH_AHEAD < p->n)
-        known_fetch_slot(k, points[i + FETCH_AHEAD].hash);
+        dedup_window_prefetch_slot(k, points[i + FETCH_AHEAD].hash);
     return kap_dedup_window_find(k, &points[i]);
 }
 
-static struct kap_tally find_point(struct kap_dedup_window *k, struct part_of_batch *p, size_t i)
+static struct kap_dedup_record find_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t i)
 {
-    const struct kap_tally current = find_version(k, p, i, KAP_HASH_CURRENT),
-                           former = find_version(k, p, i, KAP_HASH_FORMER);
+    const struct kap_dedup_record current = find_version(k, p, i, KAP_HASH_CURRENT),
+                                  former = find_version(k, p, i, KAP_HASH_FORMER);
     return current.number > former.number ? current : former;
 }
 
-static struct kap_dedup_marker get_mark(const struct part_of_batch *p, size_t i)
+static struct kap_dedup_marker get_marker(const struct batch_chunk *p, size_t i)
 {
-    return p->entry->marks ? p->entry->marks[p->at + i] : (struct kap_dedup_marker){ 0 };
+    return p->entry->markers ? p->entry->markers[p->at + i] : (struct kap_dedup_marker){ 0 };
 }
 
 /* `had`: the tally of its content. */
-static bool is_copy(struct kap_dedup_window *k, struct part_of_batch *p, size_t i, const struct kap_tally *had)
+static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i, const struct kap_dedup_record *latest)
 {
-    const struct kap_dedup_marker m = get_mark(p, i);
+    const struct kap_dedup_marker m = get_marker(p, i);
     if (p->entry->is_counted || (kap_dedup_marker_always_counts(&m) && !p->entry->is_resent))
         return false;
     if (!kap_dedup_marker_has_own_key(&m))
-        return had->count > m.earlier && had->number < p->first;
+        return latest->count > m.earlier && latest->number < p->first;
     /* An input log has no origins, so a point from there may have any. */
-    if (!had->has_origin && had->count > (m.kind == KAP_DEDUP_MARKER_LOOPED ? m.earlier : 0))
+    if (!latest->has_own_key && latest->count > (m.kind == KAP_DEDUP_MARKER_LOOPED ? m.earlier : 0))
         return true;
-    const struct kap_arrival key = kap_hash_key(&hash_part(p, KAP_HASH_CURRENT)[i], &m);
+    const struct kap_dedup_key key = kap_hash_make_own_key(&hash_chunk(p, KAP_HASH_CURRENT)[i], &m);
     return kap_dedup_window_find(k, &key).count > m.earlier;
 }
 
-static void add_point(struct kap_dedup_window *k, struct part_of_batch *p, size_t i)
+static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t i)
 {
-    const struct kap_tally had = find_point(k, p, i);
-    if (is_copy(k, p, i, &had))
+    const struct kap_dedup_record latest = find_point(k, p, i);
+    if (is_copy(k, p, i, &latest))
         return;
-    const struct kap_arrival *point = &hash_part(p, p->entry->version)[i];
-    const struct kap_dedup_marker m = get_mark(p, i);
-    struct kap_tally tally = { .position_ns = p->entry->position_ns,
-                               .count = m.earlier + 1,
-                               .has_origin = kap_dedup_marker_has_own_key(&m) };
-    if (tally.has_origin) {
-        const struct kap_arrival key = kap_hash_key(point, &m);
-        kap_dedup_window_put(k, &key, tally);
+    const struct kap_dedup_key *point = &hash_chunk(p, p->entry->version)[i];
+    const struct kap_dedup_marker m = get_marker(p, i);
+    struct kap_dedup_record record = { .position_ns = p->entry->position_ns,
+                                       .count = m.earlier + 1,
+                                       .has_own_key = kap_dedup_marker_has_own_key(&m) };
+    if (record.has_own_key) {
+        const struct kap_dedup_key key = kap_hash_make_own_key(point, &m);
+        kap_dedup_window_put(k, &key, record);
     }
-    tally.count = KAP_MAX(had.count, tally.has_origin ? 0 : m.earlier) + 1;
-    kap_dedup_window_put(k, point, tally);
+    record.count = KAP_MAX(latest.count, record.has_own_key ? 0 : m.earlier) + 1;
+    kap_dedup_window_put(k, point, record);
     keep_points(p, i, 1);
 }
 
 /* The number of its first points that get a plain record if they are the newest of their streams. */
-static size_t count_plain(const struct part_of_batch *p)
+static size_t count_plain(const struct batch_chunk *p)
 {
-    const struct kap_dedup_marker *marks = p->entry->marks;
-    size_t n = marks ? 0 : p->n;
-    while (n < p->n && marks[p->at + n].earlier == 0 && !kap_dedup_marker_has_own_key(&marks[p->at + n]))
+    const struct kap_dedup_marker *markers = p->entry->markers;
+    size_t n = markers ? 0 : p->n;
+    while (n < p->n && markers[p->at + n].earlier == 0 && !kap_dedup_marker_has_own_key(&markers[p->at + n]))
         n++;
     return n;
 }
 
-static void add_part(struct kap_dedup_window *k, struct part_of_batch *p)
+static void add_chunk(struct kap_dedup_window *k, struct batch_chunk *p)
 {
-    const struct kap_arrival *points = hash_part(p, p->entry->version);
+    const struct kap_dedup_key *points = hash_chunk(p, p->entry->version);
     for (size_t i = 0, plain = count_plain(p); i < p->n; i++) {
         if (i < plain) {
             const size_t newest = kap_dedup_window_put_newest(k, points + i, plain - i, p->entry->position_ns);
@@ -131,12 +131,12 @@ static void add_part(struct kap_dedup_window *k, struct part_of_batch *p)
 
 void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, const struct kap_dedup_window_entry *e)
 {
-    struct kap_arrival points[KAP_HASH_VERSIONS][AT_A_TIME];
-    for (struct part_of_batch p = { b, e, k->is.next, .points = points }; next_part(&p);)
-        add_part(k, &p);
+    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    for (struct batch_chunk p = { b, e, k->head.next, .points = points }; next_chunk(&p);)
+        add_chunk(k, &p);
     if (b->n == 0)
         return;
-    k->versions.end[e->version] = k->is.next;
+    k->versions.end[e->version] = k->head.next;
     if (e->version == KAP_HASH_CURRENT)
         k->versions.current_ns = e->position_ns;
 }
@@ -144,18 +144,18 @@ void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, 
 void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_batch *b,
                                   const struct kap_dedup_window_entry *e)
 {
-    struct kap_arrival points[KAP_HASH_VERSIONS][AT_A_TIME];
-    for (struct part_of_batch p = { b, e, UINT64_MAX, .points = points }; next_part(&p);) {
+    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    for (struct batch_chunk p = { b, e, UINT64_MAX, .points = points }; next_chunk(&p);) {
         for (size_t i = 0; i < p.n; i++) {
-            const struct kap_tally had = find_point(k, &p, i);
-            if (!is_copy(k, &p, i, &had))
+            const struct kap_dedup_record latest = find_point(k, &p, i);
+            if (!is_copy(k, &p, i, &latest))
                 keep_points(&p, i, 1);
         }
     }
 }
 
 /* Sets the number of its mark. A record with the former hash may lack its count, so it stands for any number of points. */
-static bool take_if_missing(struct kap_dedup_window_exchange *x, struct part_of_batch *p, size_t i)
+static bool pass_if_missing(struct kap_dedup_window_exchange *x, struct batch_chunk *p, size_t i)
 {
     const uint32_t received = find_version(x->to, p, i, KAP_HASH_CURRENT).count;
     if (!received && find_version(x->to, p, i, KAP_HASH_FORMER).count)
@@ -165,22 +165,22 @@ static bool take_if_missing(struct kap_dedup_window_exchange *x, struct part_of_
         return received == 0;
     if (!x->passed)
         x->passed = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, 0);
-    const struct kap_arrival *point = &hash_part(p, KAP_HASH_CURRENT)[i];
+    const struct kap_dedup_key *point = &hash_chunk(p, KAP_HASH_CURRENT)[i];
     const uint32_t passed = kap_dedup_window_find(x->passed, point).count, earlier = KAP_MAX(received, passed);
     if (earlier >= counted)
         return false;
-    kap_dedup_window_put(x->passed, point, (struct kap_tally){ .count = earlier + 1 });
-    p->entry->marks[p->at + i].earlier = earlier;
+    kap_dedup_window_put(x->passed, point, (struct kap_dedup_record){ .count = earlier + 1 });
+    p->entry->markers[p->at + i].earlier = earlier;
     return true;
 }
 
 struct kap_dedup_marker *kap_dedup_window_keep_missing(struct kap_dedup_window_exchange *x, struct kap_line_batch *b)
 {
-    struct kap_arrival points[KAP_HASH_VERSIONS][AT_A_TIME];
-    const struct kap_dedup_window_entry e = { .marks = KAP_ARRAY(struct kap_dedup_marker, b->n + 1) };
-    for (struct part_of_batch p = { b, &e, .points = points }; next_part(&p);)
+    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    const struct kap_dedup_window_entry e = { .markers = KAP_ARRAY(struct kap_dedup_marker, b->n + 1) };
+    for (struct batch_chunk p = { b, &e, .points = points }; next_chunk(&p);)
         for (size_t i = 0; i < p.n; i++)
-            if (take_if_missing(x, &p, i))
+            if (pass_if_missing(x, &p, i))
                 keep_points(&p, i, 1);
-    return e.marks;
+    return e.markers;
 }

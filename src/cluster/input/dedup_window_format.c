@@ -12,26 +12,26 @@ enum { FORMAT_1_INTERVAL_BYTES = 24 }; /* In format 1, these bytes follow each s
 
 void kap_dedup_window_write(const struct kap_dedup_window *k, struct kap_buf *out)
 {
-    struct head head = k->is;
-    head.npieces = k->npieces;
-    head.nstreams = k->streams.n;
-    head.streams_cap = k->streams.cap;
+    struct head head = k->head;
+    head.nblocks = k->nblocks;
+    head.nnewest = k->newest_times.n;
+    head.newest_cap = k->newest_times.cap;
     kap_buf_add(out, MAGIC);
     kap_buf_addn(out, &k->versions, sizeof k->versions);
     kap_buf_addn(out, &head, sizeof head);
-    for (size_t i = 0; i < k->npieces; i++)
-        kap_buf_addn(out, k->pieces[i], offsetof(struct records, hash) + k->pieces[i]->n * sizeof(uint64_t));
-    for (size_t i = 0; i < k->npieces; i++) {
-        const uint64_t n = k->pieces[i]->nnotes;
+    for (size_t i = 0; i < k->nblocks; i++)
+        kap_buf_addn(out, k->blocks[i], offsetof(struct record_block, hash) + k->blocks[i]->n * sizeof(uint64_t));
+    for (size_t i = 0; i < k->nblocks; i++) {
+        const uint64_t n = k->blocks[i]->nnotes;
         kap_buf_addn(out, &n, sizeof n);
         if (n)
-            kap_buf_addn(out, k->pieces[i]->notes, n * sizeof(struct note));
+            kap_buf_addn(out, k->blocks[i]->notes, n * sizeof(struct note));
     }
-    for (size_t i = 0; i < k->streams.n; i++)
-        kap_buf_addn(out, &k->streams.v[i], sizeof *k->streams.v);
+    for (size_t i = 0; i < k->newest_times.n; i++)
+        kap_buf_addn(out, &k->newest_times.v[i], sizeof *k->newest_times.v);
 }
 
-static bool take(struct kap_str *from, void *to, size_t n)
+static bool read_bytes(struct kap_str *from, void *to, size_t n)
 {
     if (from->n < n)
         return false;
@@ -40,14 +40,14 @@ static bool take(struct kap_str *from, void *to, size_t n)
     return true;
 }
 
-static bool read_pieces(struct kap_dedup_window *k, struct kap_str *from)
+static bool read_blocks(struct kap_dedup_window *k, struct kap_str *from)
 {
-    while (k->npieces < k->is.npieces) {
-        struct records *p = known_add_piece(k);
-        const bool is_last = k->npieces == k->is.npieces;
-        if (!take(from, p, offsetof(struct records, hash)) || p->n > RECORDS || (!is_last && p->n < RECORDS) ||
-            p->first != k->pieces[0]->first + (k->npieces - 1) * RECORDS ||
-            (is_last && p->first + p->n != k->is.next) || !take(from, p->hash, p->n * sizeof *p->hash))
+    while (k->nblocks < k->head.nblocks) {
+        struct record_block *p = dedup_window_add_block(k);
+        const bool is_last = k->nblocks == k->head.nblocks;
+        if (!read_bytes(from, p, offsetof(struct record_block, hash)) || p->n > BLOCK_RECORDS ||
+            (!is_last && p->n < BLOCK_RECORDS) || p->first != k->blocks[0]->first + (k->nblocks - 1) * BLOCK_RECORDS ||
+            (is_last && p->first + p->n != k->head.next) || !read_bytes(from, p->hash, p->n * sizeof *p->hash))
             return false;
         p->indexed = 0;
     }
@@ -56,44 +56,47 @@ static bool read_pieces(struct kap_dedup_window *k, struct kap_str *from)
 
 static bool read_notes(struct kap_dedup_window *k, struct kap_str *from)
 {
-    for (size_t i = 0; i < k->npieces; i++) {
-        struct records *p = k->pieces[i];
+    for (size_t i = 0; i < k->nblocks; i++) {
+        struct record_block *p = k->blocks[i];
         uint64_t n;
-        if (!take(from, &n, sizeof n) || n > p->n)
+        if (!read_bytes(from, &n, sizeof n) || n > p->n)
             return false;
         p->notes = n ? KAP_ARRAY(struct note, n) : NULL;
         p->nnotes = p->notes_cap = n;
-        if (n && !take(from, p->notes, n * sizeof *p->notes))
+        if (n && !read_bytes(from, p->notes, n * sizeof *p->notes))
             return false;
     }
     return true;
 }
 
-static bool read_streams(struct kap_dedup_window *k, struct kap_str from, size_t size)
+static bool read_newest_times(struct kap_dedup_window *k, struct kap_str from, size_t size)
 {
     const size_t n = from.n / size;
-    if (from.n % size || n != k->is.nstreams || n > k->is.streams_cap || k->is.streams_cap > 2 * (n + AT_A_TIME))
+    if (from.n % size || n != k->head.nnewest || n > k->head.newest_cap ||
+        k->head.newest_cap > 2 * (n + POINTS_PER_CHUNK))
         return false;
     KAP_AUTO_FREE struct kap_newest_time *v = KAP_ARRAY(struct kap_newest_time, n + 1);
     for (size_t i = 0; i < n; i++)
         memcpy(&v[i], from.p + i * size, sizeof *v);
-    kap_newest_times_set(&k->streams, v, n, k->is.streams_cap);
+    kap_newest_times_set(&k->newest_times, v, n, k->head.newest_cap);
     return true;
 }
 
 static bool read_format_1(struct kap_dedup_window *k, struct kap_str bytes)
 {
-    if (!take(&bytes, &k->is, sizeof k->is))
+    if (!read_bytes(&bytes, &k->head, sizeof k->head))
         return false;
-    k->versions.end[KAP_HASH_FORMER] = k->is.next;
-    k->is.forgotten_ns = INT64_MIN;
-    return read_pieces(k, &bytes) && read_streams(k, bytes, sizeof(struct kap_newest_time) + FORMAT_1_INTERVAL_BYTES);
+    k->versions.end[KAP_HASH_FORMER] = k->head.next;
+    k->head.forgotten_ns = INT64_MIN;
+    return read_blocks(k, &bytes) &&
+           read_newest_times(k, bytes, sizeof(struct kap_newest_time) + FORMAT_1_INTERVAL_BYTES);
 }
 
 static bool read_format_2(struct kap_dedup_window *k, struct kap_str bytes)
 {
-    return take(&bytes, &k->versions, sizeof k->versions) && take(&bytes, &k->is, sizeof k->is) &&
-           read_pieces(k, &bytes) && read_notes(k, &bytes) && read_streams(k, bytes, sizeof(struct kap_newest_time));
+    return read_bytes(&bytes, &k->versions, sizeof k->versions) && read_bytes(&bytes, &k->head, sizeof k->head) &&
+           read_blocks(k, &bytes) && read_notes(k, &bytes) &&
+           read_newest_times(k, bytes, sizeof(struct kap_newest_time));
 }
 
 struct kap_dedup_window *kap_dedup_window_read(struct kap_str bytes)

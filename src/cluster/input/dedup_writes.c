@@ -4,12 +4,12 @@
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 
-static struct kap_dedup_marker choose_mark(const struct cluster_input_origin *from, enum kap_equal_points rule,
-                                           bool is_dated)
+static struct kap_dedup_marker choose_marker(const struct cluster_input_origin *from, enum kap_equal_points rule,
+                                             bool is_dated)
 {
     if (from->loop)
         return (struct kap_dedup_marker){ KAP_DEDUP_MARKER_LOOPED, .origin = from->loop->node };
-    if (from->is_server || (rule == KAP_EQUAL_POINTS_EACH && !from->messages))
+    if (from->is_from_server || (rule == KAP_EQUAL_POINTS_EACH && !from->messages))
         return (struct kap_dedup_marker){ KAP_DEDUP_MARKER_UNIQUE };
     if (is_dated)
         return (struct kap_dedup_marker){ rule == KAP_EQUAL_POINTS_ONCE ? KAP_DEDUP_MARKER_TIMELESS
@@ -24,20 +24,20 @@ static int64_t find_earliest_original(struct kap_cluster_input *o, const struct 
     if (from->loop)
         return from->loop->cause_ns;
     return m->kind == KAP_DEDUP_MARKER_TIMELESS ? cluster_input_read_clock(o) - CLUSTER_INPUT_SPREAD_NS
-                                                : o->recalled_ns;
+                                                : o->restored_until_ns;
 }
 
 /* The numbers of a process or node that has started late are too low. They continue from the cluster's count. */
 static void continue_counts(struct kap_cluster_input *o, const struct cluster_input_origin *from,
                             struct kap_dedup_write *t)
 {
-    kap_lock(&o->known_lock);
-    for (size_t i = 0; i < t->n && o->known && cluster_input_is_in_sync(o); i++) {
-        const struct kap_tally had = kap_dedup_window_find(o->known, &t->keys[i]);
-        if (had.count && had.position_ns < find_earliest_original(o, from, &t->marks[i]))
-            t->marks[i].earlier = had.count;
+    kap_lock(&o->window_lock);
+    for (size_t i = 0; i < t->n && o->window && cluster_input_is_in_sync(o); i++) {
+        const struct kap_dedup_record latest = kap_dedup_window_find(o->window, &t->keys[i]);
+        if (latest.count && latest.position_ns < find_earliest_original(o, from, &t->markers[i]))
+            t->markers[i].earlier = latest.count;
     }
-    kap_unlock(&o->known_lock);
+    kap_unlock(&o->window_lock);
 }
 
 static bool find_repeats(struct kap_cluster_input *o, const struct kap_dedup_write *t)
@@ -56,18 +56,18 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
         return;
     const enum kap_equal_points rule = cluster_input_get_database(o, cluster_input_get_database_name(b)).equal_points;
     /* The repetition of a write that its client has given up may have arrived already. */
-    ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || (from->has_left && from->has_left(from->ctx));
-    if (ret->counts_once && choose_mark(from, rule, b->assigned_ns != 0).kind == KAP_DEDUP_MARKER_WRITTEN)
+    ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || (from->has_client_left && from->has_client_left(from->ctx));
+    if (ret->counts_once && choose_marker(from, rule, b->assigned_ns != 0).kind == KAP_DEDUP_MARKER_WRITTEN)
         return;
     struct kap_dedup_write *t = &ret->points;
-    *t = (struct kap_dedup_write){ kap_alloc(b->n * sizeof *t->keys), kap_alloc(b->n * sizeof *t->marks), b->n,
-                                   from->has_left, from->ctx };
+    *t = (struct kap_dedup_write){ kap_alloc(b->n * sizeof *t->keys), kap_alloc(b->n * sizeof *t->markers), b->n,
+                                   from->has_client_left, from->ctx };
     kap_hash_points(b, KAP_HASH_CURRENT, t->keys);
     bool has_own_keys = false;
     for (size_t i = 0; i < b->n; i++) {
-        t->marks[i] = choose_mark(from, rule, b->assigned_ns && b->points[i].time_ns == b->assigned_ns);
-        if (kap_dedup_marker_has_own_key(&t->marks[i])) {
-            t->keys[i] = kap_hash_key(&t->keys[i], &t->marks[i]);
+        t->markers[i] = choose_marker(from, rule, b->assigned_ns && b->points[i].time_ns == b->assigned_ns);
+        if (kap_dedup_marker_has_own_key(&t->markers[i])) {
+            t->keys[i] = kap_hash_make_own_key(&t->keys[i], &t->markers[i]);
             has_own_keys = true;
         }
     }
@@ -78,13 +78,13 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
         t->keys[i].hash ^= from->loop->instance;
 }
 
-void cluster_input_number_dedup_write(struct kap_cluster_input *o, struct cluster_input_dedup_write *ticket)
+void cluster_input_number_dedup_write(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup)
 {
-    struct kap_dedup_write *t = &ticket->points;
+    struct kap_dedup_write *t = &dedup->points;
     if (o->arrivals.table)
-        kap_dedup_window_forget_before(o->arrivals.table, o->known_since_ns);
+        kap_dedup_window_forget_before(o->arrivals.table, o->window_since_ns);
     kap_arrivals_number_points(&o->arrivals, t, KAP_MAX(cluster_input_read_clock(o), (int64_t)o->applied_ns));
-    for (size_t i = 0; ticket->counts_once && i < t->n; i++)
-        if (t->marks[i].kind == KAP_DEDUP_MARKER_WRITTEN)
-            t->marks[i].earlier = 0;
+    for (size_t i = 0; dedup->counts_once && i < t->n; i++)
+        if (t->markers[i].kind == KAP_DEDUP_MARKER_WRITTEN)
+            t->markers[i].earlier = 0;
 }

@@ -24,7 +24,7 @@ static inline uint64_t hash_value(bool is_former, uint64_t field, uint64_t bits)
     return is_former ? mix(field, bits) : scramble_bits(field ^ bits);
 }
 
-static uint64_t value_bits(const struct kap_value *v)
+static uint64_t get_value_bits(const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_STRING: return kap_str_hash(v->s);
@@ -33,22 +33,22 @@ static uint64_t value_bits(const struct kap_value *v)
     }
 }
 
-static uint64_t family_hash(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
+static uint64_t hash_family(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
 {
     return mix(mix(db->hash, rp->hash), name->hash);
 }
 
-static uint64_t field_hash(const struct kap_field *f)
+static uint64_t hash_field_key(const struct kap_field *f)
 {
     return mix(f->key->hash, f->v.type);
 }
 
-static uint64_t fields_hash(bool is_former, const struct kap_field *fields, uint32_t n)
+static uint64_t hash_fields(bool is_former, const struct kap_field *fields, uint32_t n)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < n; i++)
         if (fields[i].v.type != KAP_MISSING)
-            sum += hash_value(is_former, field_hash(&fields[i]), value_bits(&fields[i].v));
+            sum += hash_value(is_former, hash_field_key(&fields[i]), get_value_bits(&fields[i].v));
     return sum;
 }
 
@@ -58,35 +58,36 @@ struct shape_hashes {
     const struct kap_family *family;
     bool is_former;
     uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
-    bool only_numbers; /* and their values are in cells */
+    bool has_only_numbers; /* and their values are in cells */
 };
 
 static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shape, const struct kap_family *family)
 {
     h->shape = shape;
     h->family = family;
-    h->of_family = family_hash(family->source->db, family->source->rp, family->name);
+    h->of_family = hash_family(family->source->db, family->source->rp, family->name);
     h->of_names = 0;
-    h->only_numbers = !shape->whole;
+    h->has_only_numbers = !shape->has_values;
     for (uint32_t k = 0; k < shape->n; k++) {
         const enum kap_type type = shape->fields[k].v.type;
         h->of_names += type == KAP_MISSING ? 0 : shape->fields[k].key->hash;
-        h->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
-        if (h->only_numbers)
-            h->of_fields[k] = field_hash(&shape->fields[k]);
+        h->has_only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        if (h->has_only_numbers)
+            h->of_fields[k] = hash_field_key(&shape->fields[k]);
     }
 }
 
-static inline struct kap_arrival arrival_of(const struct shape_hashes *h, const struct kap_line_point *p,
+static inline struct kap_dedup_key make_key(const struct shape_hashes *h, const struct kap_line_point *p,
                                             uint64_t fields)
 {
     const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
-    /* In `series` an equal database and policy cancel. The time is a summand, so kap_hash_key() can take it out. */
+    /* In `series` an equal database and policy cancel. The time is a summand, so kap_hash_make_own_key() can take it out. */
     const uint64_t hash = h->is_former ? mix(mix(series, (uint64_t)p->time_ns), fields)
                                        : scramble_bits(series + h->family->source->db->hash + fields) +
                                              scramble_bits((uint64_t)p->time_ns);
-    return (
-        struct kap_arrival){ .hash = hash, .time_ns = p->time_ns, .stream = (uint32_t)((series + h->of_names) >> 32) };
+    return (struct kap_dedup_key){ .hash = hash,
+                                   .time_ns = p->time_ns,
+                                   .series_hash = (uint32_t)((series + h->of_names) >> 32) };
 }
 
 static bool has_shape(const struct shape_hashes *h, const struct kap_line_point *p)
@@ -96,47 +97,47 @@ static bool has_shape(const struct shape_hashes *h, const struct kap_line_point 
 
 /* These two hash the points from the i-th on that have the shape and family of `h`, and return the index after them. */
 static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch *b, size_t i,
-                                                     const struct shape_hashes *h, struct kap_arrival *restrict ret)
+                                                     const struct shape_hashes *h, struct kap_dedup_key *restrict ret)
 {
     for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
-        const union kap_cell *cells = b->cells + b->points[i].first;
+        const union kap_cell *cells = b->cells + b->points[i].first_cell;
         uint64_t sum = 0;
         kap_prefetch(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
         kap_prefetch(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
             sum += hash_value(h->is_former, h->of_fields[k], (uint64_t)cells[k].i);
-        ret[i] = arrival_of(h, &b->points[i], sum);
+        ret[i] = make_key(h, &b->points[i], sum);
     }
     return i;
 }
 
 static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
-                          struct kap_arrival *ret)
+                          struct kap_dedup_key *ret)
 {
     for (; i < b->n && has_shape(h, &b->points[i]); i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
-        ret[i] = arrival_of(h, &b->points[i], fields_hash(h->is_former, p.fields, p.nfields));
+        ret[i] = make_key(h, &b->points[i], hash_fields(h->is_former, p.fields, p.nfields));
     }
     return i;
 }
 
-void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_arrival *ret)
+void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_dedup_key *ret)
 {
     struct shape_hashes h;
     h.is_former = version == KAP_HASH_FORMER;
     for (size_t i = 0; i < b->n;) {
         hash_shape(&h, b->points[i].shape, b->points[i].series->family);
-        i = h.only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);
+        i = h.has_only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);
     }
 }
 
-struct kap_arrival kap_hash_key(const struct kap_arrival *p, const struct kap_dedup_marker *m)
+struct kap_dedup_key kap_hash_make_own_key(const struct kap_dedup_key *p, const struct kap_dedup_marker *m)
 {
     const uint64_t salt = scramble_bits((uint64_t)m->kind << 32 | m->origin);
     const bool is_timeless = m->kind == KAP_DEDUP_MARKER_TIMELESS;
-    return (struct kap_arrival){ .hash = p->hash + salt - (is_timeless ? scramble_bits((uint64_t)p->time_ns) : 0),
-                                 .time_ns = is_timeless ? 0 : p->time_ns,
-                                 .stream = p->stream ^ (uint32_t)salt };
+    return (struct kap_dedup_key){ .hash = p->hash + salt - (is_timeless ? scramble_bits((uint64_t)p->time_ns) : 0),
+                                   .time_ns = is_timeless ? 0 : p->time_ns,
+                                   .series_hash = p->series_hash ^ (uint32_t)salt };
 }

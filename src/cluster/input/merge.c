@@ -13,10 +13,10 @@
 #include "base/mem.h"
 #include "inputs/log/log.h"
 
-#define AGAIN_NS (50 * KAP_MS)
-#define NOBODY_NS (2 * KAP_S) /* after which a leader continues without a member that is in step */
+#define REQUEST_RETRY_NS (50 * KAP_MS)
+#define LEADER_WAIT_NS (2 * KAP_S) /* after which a leader continues without a member that is in step */
 
-static bool leads(struct kap_cluster_input *o)
+static bool is_leader(struct kap_cluster_input *o)
 {
     kap_uuid view[KAP_MEMBERS_MAX];
     return cluster_input_copy_view(o, view) > 0 && strcmp(view[0], o->opts.self) == 0;
@@ -24,22 +24,22 @@ static bool leads(struct kap_cluster_input *o)
 
 bool kap_cluster_input_is_leading(struct kap_cluster_input *o)
 {
-    return !o->has_members || (cluster_input_is_in_sync(o) && leads(o));
+    return !o->has_members || (cluster_input_is_in_sync(o) && is_leader(o));
 }
 
 /* False: this member has left the view again, or no member of it is in step. */
-static bool await_answer(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
+static bool await_response(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
 {
-    const int64_t until_ns = kap_clock_mono(o->opts.clock) + NOBODY_NS;
-    while (!cluster_input_ask_view(o, position_ns, ret))
-        if ((leads(o) && kap_clock_mono(o->opts.clock) > until_ns) || o->epoch != o->merge.epoch ||
-            !cluster_input_pause(o, AGAIN_NS))
+    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LEADER_WAIT_NS;
+    while (!cluster_input_request_input(o, position_ns, ret))
+        if ((is_leader(o) && kap_clock_mono(o->opts.clock) > until_ns) || o->epoch != o->merge.epoch ||
+            !cluster_input_pause(o, REQUEST_RETRY_NS))
             return false;
     return true;
 }
 
 /* The input log has only positions, and notes a gap where they are not the times of the entries. Before it the time is estimated. */
-static int64_t time_of_missed(const struct cluster_input_response *r, int64_t position_ns)
+static int64_t get_missed_time(const struct cluster_input_response *r, int64_t position_ns)
 {
     return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);
 }
@@ -50,27 +50,27 @@ static void end_exchange(struct cluster_input_merge *m)
     m->exchange = (struct kap_dedup_window_exchange){ 0 };
 }
 
-static void apply_missed(struct kap_cluster_input *o, struct cluster_input_response *r,
-                         const struct kap_entry_time *first)
+static void apply_missed_entries(struct kap_cluster_input *o, struct cluster_input_response *r,
+                                 const struct kap_entry_time *first)
 {
-    const int64_t since_ns = kap_dedup_window_since(o->known);
+    const int64_t since_ns = kap_dedup_window_since(o->window);
     int64_t position_ns;
     for (struct kap_str bytes; cluster_input_next_entry(r, first->position_ns - 1, &position_ns, &bytes);)
         if (position_ns > since_ns)
-            cluster_input_apply(o, bytes, kap_str_hash(bytes),
-                                &(struct kap_entry_time){ position_ns,
-                                                          KAP_MIN(time_of_missed(r, position_ns), first->clock_ns),
-                                                          first->ahead_ns });
+            cluster_input_apply_entry(
+                o, bytes, kap_str_hash(bytes),
+                &(struct kap_entry_time){ position_ns, KAP_MIN(get_missed_time(r, position_ns), first->clock_ns),
+                                          first->ahead_ns });
 }
 
 /* Only a member that has just started logs the missed points at their positions, as it has had no entries of another view. */
-static void continue_log(struct kap_cluster_input *o, const struct cluster_input_response *r,
-                         const struct kap_entry_time *first)
+static void continue_input_log(struct kap_cluster_input *o, const struct cluster_input_response *r,
+                               const struct kap_entry_time *first)
 {
     o->has_entries = true;
     if (!o->opts.log)
         return;
-    if (o->merge.theirs && first->position_ns == o->first_ns && r->complete_after_ns <= o->applied_ns)
+    if (o->merge.view_window && first->position_ns == o->first_ns && r->complete_after_ns <= o->applied_ns)
         kap_input_log_resume(o->opts.log);
     else
         kap_input_log_note_gap(o->opts.log, first->position_ns);
@@ -80,7 +80,7 @@ static void continue_log(struct kap_cluster_input *o, const struct cluster_input
  * leader lacks. Their points will come again, and would be taken for copies. */
 bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next_ns)
 {
-    return m->is_due || (m->theirs && next_ns > m->until_ns);
+    return m->is_due || (m->view_window && next_ns > m->view_window_ns);
 }
 
 void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_entry_time *first)
@@ -88,23 +88,24 @@ void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_ent
     struct cluster_input_response response = { 0 };
     struct cluster_input_merge *m = &o->merge;
     m->is_due = false;
-    o->joins++;
-    kap_dedup_window_free(KAP_STEAL(m->theirs));
-    m->theirs = o->known && await_answer(o, first->position_ns, &response) ? kap_dedup_window_read(response.known)
-                                                                           : NULL;
-    m->until_ns = response.position_ns;
-    m->apart_ns = response.apart_ns;
-    continue_log(o, &response, first);
-    if (m->theirs && o->opts.log)
+    o->merges++;
+    kap_dedup_window_free(KAP_STEAL(m->view_window));
+    m->view_window = o->window && await_response(o, first->position_ns, &response)
+                         ? kap_dedup_window_read(response.window)
+                         : NULL;
+    m->view_window_ns = response.position_ns;
+    m->common_until_ns = response.common_until_ns;
+    continue_input_log(o, &response, first);
+    if (m->view_window && o->opts.log)
         kap_input_log_forget_bookmarks(o->opts.log);
-    if (m->theirs) {
+    if (m->view_window) {
         kap_transfer_stop_replicas(o->state_transfer);
-        m->exchange = (struct kap_dedup_window_exchange){ .from = m->theirs, .to = o->known };
-        apply_missed(o, &response, first);
+        m->exchange = (struct kap_dedup_window_exchange){ .from = m->view_window, .to = o->window };
+        apply_missed_entries(o, &response, first);
         end_exchange(m);
     } else {
         o->gaps++;
-        cluster_input_sent_all_again(o);
+        cluster_input_end_resubmission(o);
         m->is_abandoned = o->epoch != m->epoch;
         if (!m->is_abandoned)
             kap_log(KAP_LOG_WARN, "cluster", "tasks may have missed points: no other member has all of them");
@@ -113,12 +114,12 @@ void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_ent
     cluster_input_response_done(&response);
 }
 
-static void on_committed(void *order, enum kap_status status, const char *why)
+static void on_resubmitted(void *cluster_input, enum kap_status status, const char *why)
 {
-    ((struct kap_cluster_input *)order)->merge.unanswered--;
+    ((struct kap_cluster_input *)cluster_input)->merge.pending_resubmissions--;
 }
 
-static bool is_named(const struct kap_line_point *p, const char *measurement)
+static bool has_measurement(const struct kap_line_point *p, const char *measurement)
 {
     return kap_str_is(kap_sym_str(p->series->family->name), measurement);
 }
@@ -129,10 +130,10 @@ bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i)
     if (i + 1 >= b->n)
         return false;
     const struct kap_line_point *up = &b->points[i];
-    if (!is_named(up, "up") || !is_named(up + 1, "scrape_duration_seconds") || up[1].time_ns != up->time_ns ||
-        up->shape->n != 1 || up->shape->fields[0].v.type != KAP_FLOAT)
+    if (!has_measurement(up, "up") || !has_measurement(up + 1, "scrape_duration_seconds") ||
+        up[1].time_ns != up->time_ns || up->shape->n != 1 || up->shape->fields[0].v.type != KAP_FLOAT)
         return false;
-    return (up->shape->whole ? up->shape->fields[0].v.f : b->cells[up->first].f) == 0;
+    return (up->shape->has_values ? up->shape->fields[0].v.f : b->cells[up->first_cell].f) == 0;
 }
 
 /* `up = 0` is a conclusion of a member that may have had no network. The others have scraped these targets themselves. */
@@ -148,40 +149,41 @@ static void remove_failed_scrapes(struct kap_line_batch *b)
     b->n = n;
 }
 
-static bool propose_unknown(void *order, int64_t position_ns, struct kap_line_batch *b)
+static bool resubmit_missing(void *cluster_input, int64_t position_ns, struct kap_line_batch *b)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     remove_failed_scrapes(b);
-    kap_lock(&o->known_lock);
-    KAP_AUTO_FREE struct kap_dedup_marker *marks = kap_dedup_window_keep_missing(&o->merge.exchange, b);
-    kap_unlock(&o->known_lock);
+    kap_lock(&o->window_lock);
+    KAP_AUTO_FREE struct kap_dedup_marker *markers = kap_dedup_window_keep_missing(&o->merge.exchange, b);
+    kap_unlock(&o->window_lock);
     if (b->n > 0) {
-        o->merge.unanswered++;
-        cluster_input_send_again(o, b, KAP_STEAL(marks), on_committed);
+        o->merge.pending_resubmissions++;
+        cluster_input_resubmit(o, b, KAP_STEAL(markers), on_resubmitted);
     }
     return true;
 }
 
-void cluster_input_drop_former(struct cluster_input_merge *m)
+void cluster_input_free_former_windows(struct cluster_input_merge *m)
 {
     while (m->nformer > 0)
-        kap_dedup_window_free(m->former[--m->nformer]);
+        kap_dedup_window_free(m->former_windows[--m->nformer]);
 }
 
 /* No other thread uses the known points while this member is not in step. */
-static void use_theirs(struct kap_cluster_input *o)
+static void switch_to_view_window(struct kap_cluster_input *o)
 {
     struct cluster_input_merge *m = &o->merge;
-    if (m->nformer == CLUSTER_INPUT_MERGES)
-        cluster_input_drop_former(m);
-    m->exchange = (struct kap_dedup_window_exchange){ .from = o->known, .to = m->theirs };
-    cluster_input_read_log(o, KAP_MAX(m->apart_ns, kap_dedup_window_since(m->theirs)), INT64_MAX, propose_unknown, o);
+    if (m->nformer == CLUSTER_INPUT_FORMER_MAX)
+        cluster_input_free_former_windows(m);
+    m->exchange = (struct kap_dedup_window_exchange){ .from = o->window, .to = m->view_window };
+    cluster_input_read_log(o, KAP_MAX(m->common_until_ns, kap_dedup_window_since(m->view_window)), INT64_MAX,
+                           resubmit_missing, o);
     end_exchange(m);
-    cluster_input_sent_all_again(o);
-    kap_lock(&o->known_lock);
-    m->former[m->nformer++] = o->known;
-    o->known = KAP_STEAL(m->theirs);
-    kap_unlock(&o->known_lock);
+    cluster_input_end_resubmission(o);
+    kap_lock(&o->window_lock);
+    m->former_windows[m->nformer++] = o->window;
+    o->window = KAP_STEAL(m->view_window);
+    kap_unlock(&o->window_lock);
 }
 
 void cluster_input_continue_merge(struct kap_cluster_input *o)
@@ -189,19 +191,19 @@ void cluster_input_continue_merge(struct kap_cluster_input *o)
     struct cluster_input_merge *m = &o->merge;
     if (m->is_due)
         return;
-    if (m->theirs && o->applied_ns >= m->until_ns)
-        use_theirs(o);
-    if (m->nformer == 0 || m->theirs || m->unanswered > 0)
+    if (m->view_window && o->applied_ns >= m->view_window_ns)
+        switch_to_view_window(o);
+    if (m->nformer == 0 || m->view_window || m->pending_resubmissions > 0)
         return;
-    cluster_input_drop_former(m);
+    cluster_input_free_former_windows(m);
     cluster_input_end_merge(o);
 }
 
 void cluster_input_end_merge(struct kap_cluster_input *o)
 {
-    kap_dedup_window_free(KAP_STEAL(o->merge.theirs));
+    kap_dedup_window_free(KAP_STEAL(o->merge.view_window));
     o->merge.is_due = false;
     o->merged_ns = o->applied_ns;
-    o->merged = o->merge.epoch;
-    kap_transfer_caught_up(o->state_transfer);
+    o->synced_epoch = o->merge.epoch;
+    kap_transfer_on_in_sync(o->state_transfer);
 }

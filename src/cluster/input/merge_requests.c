@@ -16,7 +16,7 @@ enum { ENTRIES_BYTES = 64 << 20 };
 enum { KIND_MERGE = 0 };
 
 struct request {
-    int64_t apart_ns, position_ns, until_ns;
+    int64_t common_until_ns, position_ns, until_ns;
 };
 
 /* ---- the member that answers ---- */
@@ -62,7 +62,7 @@ static bool read_request(struct kap_str bytes, struct request *ret)
     struct kap_reader in = { .in = bytes };
     const uint64_t kind = kap_get_u64(&in, "kind");
     (void)kap_get_byte(&in, "needs_all");
-    ret->apart_ns = kap_get_i64(&in, "apart");
+    ret->common_until_ns = kap_get_i64(&in, "apart");
     ret->position_ns = kap_get_i64(&in, "position");
     ret->until_ns = kap_get_i64(&in, "until");
     const uint64_t format = kap_get_u64(&in, "format");
@@ -74,43 +74,43 @@ static enum kap_status check_request(struct kap_cluster_input *o, struct kap_str
                                      struct cluster_input_response *ret, struct kap_error *err)
 {
     struct cluster_input_member member;
-    if (!o->known || !cluster_input_is_in_sync(o) || !cluster_input_find_member(o, from, &member))
+    if (!o->window || !cluster_input_is_in_sync(o) || !cluster_input_find_member(o, from, &member))
         return kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
     *ret = (struct cluster_input_response){ .position_ns = o->applied_ns,
                                             .clock_ns = o->clock_ns,
-                                            .apart_ns = KAP_MIN(r->apart_ns, member.apart_ns) };
+                                            .common_until_ns = KAP_MIN(r->common_until_ns, member.common_until_ns) };
     if (ret->position_ns < r->position_ns)
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
     return KAP_OK;
 }
 
-enum kap_status cluster_input_give_input(void *order, struct kap_str to, struct kap_str request, struct kap_buf *out,
-                                         struct kap_error *err)
+enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct kap_str to, struct kap_str request,
+                                                  struct kap_buf *out, struct kap_error *err)
 {
-    struct kap_cluster_input *o = order;
-    KAP_AUTO_BUF struct kap_buf known = { 0 };
+    struct kap_cluster_input *o = cluster_input;
+    KAP_AUTO_BUF struct kap_buf window = { 0 };
     struct request r;
-    struct cluster_input_response has = { 0 };
+    struct cluster_input_response response = { 0 };
     if (!read_request(request, &r))
         return kap_fail(err, KAP_EINVAL, "the request for input cannot be read");
-    kap_lock(&o->known_lock);
-    const enum kap_status st = check_request(o, to, &r, &has, err);
+    kap_lock(&o->window_lock);
+    const enum kap_status st = check_request(o, to, &r, &response, err);
     if (st == KAP_OK)
-        kap_dedup_window_write(o->known, &known);
-    kap_unlock(&o->known_lock);
+        kap_dedup_window_write(o->window, &window);
+    kap_unlock(&o->window_lock);
     KAP_TRY(st);
     struct entries e = { 0 };
-    const int64_t after_ns = KAP_MAX(has.apart_ns, has.position_ns - MISSED_NS);
-    cluster_input_read_log(o, after_ns, KAP_MIN(r.until_ns, has.position_ns), add_points, &e);
+    const int64_t after_ns = KAP_MAX(response.common_until_ns, response.position_ns - MISSED_NS);
+    cluster_input_read_log(o, after_ns, KAP_MIN(r.until_ns, response.position_ns), add_points, &e);
     end_entry(&e);
     const int64_t logged_after_ns = o->opts.log && !e.is_cut ? kap_input_log_stats(o->opts.log).complete_after_ns
                                                              : INT64_MAX;
-    kap_add_i64(out, has.position_ns);
-    kap_add_i64(out, has.clock_ns);
-    kap_add_i64(out, has.apart_ns);
+    kap_add_i64(out, response.position_ns);
+    kap_add_i64(out, response.clock_ns);
+    kap_add_i64(out, response.common_until_ns);
     kap_buf_addc(out, true);
     kap_add_i64(out, KAP_MAX(logged_after_ns, after_ns));
-    kap_add_str(out, kap_buf_str(&known));
+    kap_add_str(out, kap_buf_str(&window));
     kap_buf_add(out, kap_buf_str(&e.all));
     kap_buf_done(&e.all);
     kap_buf_done(&e.last);
@@ -119,8 +119,8 @@ enum kap_status cluster_input_give_input(void *order, struct kap_str to, struct 
 
 /* ---- the member that asks ---- */
 
-static enum kap_status ask_member(struct kap_cluster_input *o, const char *id, const struct request *r,
-                                  struct cluster_input_response *ret)
+static enum kap_status request_from_member(struct kap_cluster_input *o, const char *id, const struct request *r,
+                                           struct cluster_input_response *ret)
 {
     KAP_AUTO_BUF struct kap_buf request = { 0 };
     struct cluster_input_member member;
@@ -129,30 +129,30 @@ static enum kap_status ask_member(struct kap_cluster_input *o, const char *id, c
         return KAP_ESTATE;
     kap_add_u64(&request, KIND_MERGE);
     kap_buf_addc(&request, true);
-    kap_add_i64(&request, member.apart_ns);
+    kap_add_i64(&request, member.common_until_ns);
     kap_add_i64(&request, r->position_ns);
     kap_add_i64(&request, r->until_ns);
     kap_add_u64(&request, KAP_DEDUP_WINDOW_FORMAT);
     kap_buf_reset(&ret->bytes);
-    KAP_TRY(kap_transfer_take_input(o->state_transfer, id, r->position_ns, kap_buf_str(&request), &ret->bytes, &err));
+    KAP_TRY(kap_transfer_fetch_input(o->state_transfer, id, r->position_ns, kap_buf_str(&request), &ret->bytes, &err));
     struct kap_reader in = { .in = kap_buf_str(&ret->bytes) };
     ret->position_ns = kap_get_i64(&in, "position");
     ret->clock_ns = kap_get_i64(&in, "time");
-    ret->apart_ns = kap_get_i64(&in, "position");
+    ret->common_until_ns = kap_get_i64(&in, "position");
     (void)kap_get_byte(&in, "has_all");
     ret->complete_after_ns = kap_get_i64(&in, "position");
-    ret->known = kap_get_bytes(&in, "points");
+    ret->window = kap_get_bytes(&in, "points");
     ret->entries = in;
     return in.bad ? KAP_EIO : KAP_OK;
 }
 
 /* The leader is asked first, as it is ahead. */
-bool cluster_input_ask_view(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
+bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
 {
     const struct request r = { .position_ns = position_ns, .until_ns = INT64_MAX };
     kap_uuid view[KAP_MEMBERS_MAX];
     for (size_t i = 0, n = cluster_input_copy_view(o, view); i < n; i++)
-        if (ask_member(o, view[i], &r, ret) == KAP_OK)
+        if (request_from_member(o, view[i], &r, ret) == KAP_OK)
             return true;
     cluster_input_response_done(ret);
     return false;

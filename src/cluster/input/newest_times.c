@@ -14,7 +14,7 @@ size_t kap_newest_times_bytes(const struct kap_newest_times *t)
     return t->cap * (sizeof *t->v + 2 * sizeof *t->slots);
 }
 
-static uint32_t *slot_of(const struct kap_newest_times *t, uint32_t hash)
+static uint32_t *find_slot(const struct kap_newest_times *t, uint32_t hash)
 {
     const size_t nslots = 2 * t->cap;
     size_t i = (size_t)((uint64_t)hash * nslots >> 32);
@@ -25,14 +25,14 @@ static uint32_t *slot_of(const struct kap_newest_times *t, uint32_t hash)
 
 const struct kap_newest_time *kap_newest_times_find(const struct kap_newest_times *t, uint32_t hash)
 {
-    const uint32_t slot = t->cap ? *slot_of(t, hash) : 0;
+    const uint32_t slot = t->cap ? *find_slot(t, hash) : 0;
     return slot ? &t->v[slot - 1] : NULL;
 }
 
 /* The index of a stream, which is added if need be. */
-static size_t index_of(struct kap_newest_times *t, uint32_t hash)
+static size_t find_or_add_series(struct kap_newest_times *t, uint32_t hash)
 {
-    uint32_t *slot = slot_of(t, hash);
+    uint32_t *slot = find_slot(t, hash);
     if (!*slot) {
         t->v[t->n] = (struct kap_newest_time){ .hash = hash, .newest_ns = INT64_MIN };
         *slot = (uint32_t)++t->n;
@@ -47,7 +47,7 @@ void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_ti
                                     .cap = cap,
                                     .slots = KAP_ARRAY(uint32_t, 2 * cap + 1) };
     for (size_t i = 0; i < n; i++)
-        t->v[index_of(t, v[i].hash)] = v[i];
+        t->v[find_or_add_series(t, v[i].hash)] = v[i];
     kap_newest_times_done(&old);
 }
 
@@ -62,13 +62,14 @@ void kap_newest_times_reserve(struct kap_newest_times *t, size_t more, uint32_t 
     kap_newest_times_set(t, t->v, kept, (kept + more) * 3 / 2);
 }
 
-size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_arrival *points, size_t n, uint64_t number)
+size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_dedup_key *points, size_t n,
+                                uint64_t number)
 {
     struct kap_newest_time *const v = t->v;
     size_t i = 0, next = t->next;
     for (; i < n; i++) {
-        if (next >= t->n || v[next].hash != points[i].stream)
-            next = index_of(t, points[i].stream);
+        if (next >= t->n || v[next].hash != points[i].series_hash)
+            next = find_or_add_series(t, points[i].series_hash);
         struct kap_newest_time *s = &v[next++];
         s->number = (uint32_t)(number + i);
         if (points[i].time_ns <= s->newest_ns)

@@ -30,7 +30,7 @@ void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_ti
 void kap_newest_times_reserve(struct kap_newest_times *t, size_t more, uint32_t oldest);
 /* Records points with the numbers from `number` on, after kap_newest_times_reserve(). It stops at the first late point: one that
  * is not later than all others of its stream. Returns the index of that point, or `n`. */
-size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_arrival *points, size_t n,
+size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_dedup_key *points, size_t n,
                                 uint64_t number);
 const struct kap_newest_time *kap_newest_times_find(const struct kap_newest_times *t,
                                                     uint32_t hash); /* NULL: it is not known */

@@ -8,7 +8,7 @@
 #include "protocol/replicated_log/calls.h"
 
 /* The log is closed soon after a stop, while the loop still runs. Under the lock. */
-static bool has_log(const struct kap_cluster_input *o)
+static bool can_store_responses(const struct kap_cluster_input *o)
 {
     return o->opts.log && o->opts.stores_responses && !o->is_stopping;
 }
@@ -16,16 +16,16 @@ static bool has_log(const struct kap_cluster_input *o)
 void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns)
 {
     kap_lock(&o->lock);
-    if (has_log(o))
-        kap_input_log_has_responses_from(o->opts.log, position_ns);
+    if (can_store_responses(o))
+        kap_input_log_note_responses_from(o->opts.log, position_ns);
     kap_unlock(&o->lock);
 }
 
-void cluster_input_store_response(void *order, uint64_t key, int64_t code)
+void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     kap_lock(&o->lock);
-    if (has_log(o))
+    if (can_store_responses(o))
         kap_input_log_add_response(o->opts.log, key, code);
     kap_unlock(&o->lock);
 }
@@ -39,7 +39,7 @@ void cluster_input_load_responses(struct kap_cluster_input *o)
     const struct kap_logged_responses all = kap_input_log_read_responses(o->opts.log, KAP_RESPONSE_NS,
                                                                          KAP_RESPONSES_MAX / 2);
     for (size_t i = 0; i < all.n; i++)
-        kap_replog_load_response(o->delivery, all.v[i].key, all.v[i].code);
-    o->loaded_from_ns = all.from_ns;
+        kap_replog_load_response(o->replog, all.v[i].key, all.v[i].code);
+    o->responses_from_ns = all.from_ns;
     kap_free(all.v);
 }

@@ -8,13 +8,13 @@
 #include "base/timeouts.h"
 #include "stream/nodes/sideload_reload.h"
 
-enum kap_status cluster_input_read_sideloads(void *order, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer,
+enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                              struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf failures = { 0 };
-    kap_sideload_read_sources(((const struct kap_cluster_input *)order)->opts.services, &failures);
-    answer->sideload_failures = kap_pb(kap_arena_str(arena, kap_buf_str(&failures)));
+    kap_sideload_read_sources(((const struct kap_cluster_input *)cluster_input)->opts.services, &failures);
+    response->sideload_failures = kap_pb(kap_arena_str(arena, kap_buf_str(&failures)));
     return KAP_OK;
 }
 
@@ -25,59 +25,59 @@ void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_
         kap_sideload_apply_sources(at->clock_ns, w.body);
 }
 
-static enum kap_status await_member(struct kap_peer_request *asking, struct kap_buf *failures, struct kap_error *err)
+static enum kap_status await_member(struct kap_peer_request *request, struct kap_buf *failures, struct kap_error *err)
 {
-    Kap__Rpc__PeerAnswer *answer;
-    KAP_TRY(kap_peers_end(asking, &answer, err));
-    kap_buf_add(failures, kap_pb_str(answer->sideload_failures));
-    const enum kap_status st = kap_sideload_check_failures(kap_pb_str(answer->sideload_failures), err);
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    Kap__Rpc__PeerAnswer *response;
+    KAP_TRY(kap_peers_end(request, &response, err));
+    kap_buf_add(failures, kap_pb_str(response->sideload_failures));
+    const enum kap_status st = kap_sideload_check_failures(kap_pb_str(response->sideload_failures), err);
+    kap__rpc__peer_answer__free_unpacked(response, NULL);
     return st;
 }
 
 /* The tasks of a member that is away start again when it returns, and read their sources then. */
-static enum kap_status read_on_all(struct kap_cluster_input *o, struct kap_buf *failures, struct kap_error *err)
+static enum kap_status read_on_all_members(struct kap_cluster_input *o, struct kap_buf *failures, struct kap_error *err)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
-    struct kap_peer_request *askings[KAP_MEMBERS_MAX];
+    struct kap_peer_request *requests[KAP_MEMBERS_MAX];
     struct kap_error why;
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__SIDELOAD;
     const size_t n = kap_peers_list_reachable(o->opts.peers, members, KAP_COUNT(members));
     for (size_t i = 0; i < n; i++)
-        askings[i] = kap_peers_begin(o->opts.peers, members[i], &call, KAP_SIDELOAD_READ_NS + KAP_SILENCE_NS);
+        requests[i] = kap_peers_begin(o->opts.peers, members[i], &call, KAP_SIDELOAD_READ_NS + KAP_SILENCE_NS);
     kap_sideload_read_sources(o->opts.services, failures);
     enum kap_status st = kap_sideload_check_failures(kap_buf_str(failures), err);
     for (size_t i = 0; i < n; i++)
-        if (await_member(askings[i], failures, &why) != KAP_OK && st == KAP_OK)
+        if (await_member(requests[i], failures, &why) != KAP_OK && st == KAP_OK)
             st = kap_fail(err, KAP_EIO, "member %s: %s", members[i], why.msg);
     return st;
 }
 
 struct commit {
-    sem_t is_known;
+    sem_t has_result;
     enum kap_status status;
 };
 
-static void note_commit(void *commit, enum kap_status status, const char *why)
+static void on_commit_result(void *commit, enum kap_status status, const char *why)
 {
     struct commit *c = commit;
     c->status = status;
-    sem_post(&c->is_known);
+    sem_post(&c->has_result);
 }
 
 enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf failures = { 0 };
-    const enum kap_status st = read_on_all(o, &failures, err);
+    const enum kap_status st = read_on_all_members(o, &failures, err);
     if (!kap_cluster_input_has_members(o)) {
         kap_sideload_apply_sources(0, kap_buf_str(&failures));
         return st;
     }
     struct commit c = { .status = KAP_OK };
-    sem_init(&c.is_known, 0, 0);
-    cluster_input_propose_reload(o, kap_buf_str(&failures), note_commit, &c);
-    kap_sem_wait(&c.is_known);
-    sem_destroy(&c.is_known);
+    sem_init(&c.has_result, 0, 0);
+    cluster_input_propose_reload(o, kap_buf_str(&failures), on_commit_result, &c);
+    kap_sem_wait(&c.has_result);
+    sem_destroy(&c.has_result);
     return c.status == KAP_OK ? st : kap_fail(err, KAP_ETIMEOUT, "the cluster has not confirmed the reload: try again");
 }

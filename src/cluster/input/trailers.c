@@ -29,29 +29,29 @@ void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input
 {
     if (w->points == 0)
         return;
-    const struct kap_str marks = kap_buf_str(&w->marks.bytes);
-    const bool is_shared = w->w.is_resubmitted || w->bytes.n >= SHARED_BYTES;
+    const struct kap_str markers = kap_buf_str(&w->markers.bytes);
+    const bool is_shared = w->proposal.is_resubmitted || w->bytes.n >= SHARED_BYTES;
     w->bytes.p[0] |= CLUSTER_INPUT_TRAILER | (w->is_repeated ? CLUSTER_INPUT_RESENT : 0);
     const size_t begin = w->bytes.n;
     if (w->bookmark.n)
         kap_add_str(&w->bytes, kap_buf_str(&w->bookmark));
-    kap_buf_add(&w->bytes, marks);
+    kap_buf_add(&w->bytes, markers);
     kap_add_le32(&w->bytes, (uint32_t)(w->bytes.n - begin) | (w->bookmark.n ? HAS_BOOKMARK : 0));
-    kap_add_le64(&w->bytes, o->process);
-    kap_add_le64(&w->bytes, w->identity ? w->identity : w->w.digest);
-    w->w.bytes = kap_buf_str(&w->bytes);
-    w->w.digest ^= w->marks.has_unique ? kap_random_u64(&o->random)
-                                       : kap_str_hash(marks) ^ (is_shared ? 0 : o->process);
+    kap_add_le64(&w->bytes, o->process_id);
+    kap_add_le64(&w->bytes, w->identity ? w->identity : w->proposal.digest);
+    w->proposal.bytes = kap_buf_str(&w->bytes);
+    w->proposal.digest ^= w->markers.has_unique ? kap_random_u64(&o->random)
+                                                : kap_str_hash(markers) ^ (is_shared ? 0 : o->process_id);
     TAILQ_INSERT_TAIL(&o->proposed, w, link);
 }
 
 bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
-    const size_t size = cluster_input_read_trailer(w->w.bytes).size;
+    const size_t size = cluster_input_read_trailer(w->proposal.bytes).size;
     if (size == 0)
         return false;
     w->bytes.p[0] &= ~(CLUSTER_INPUT_TRAILER | CLUSTER_INPUT_RESENT);
-    w->w.bytes.n = w->bytes.n -= size;
+    w->proposal.bytes.n = w->bytes.n -= size;
     TAILQ_REMOVE(&o->proposed, w, link);
     return true;
 }
@@ -64,10 +64,10 @@ void cluster_input_flag_resent(struct kap_cluster_input *o)
 
 void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e)
 {
-    struct cluster_input_write *w = cluster_input_read_trailer(e->bytes).sender == o->process
+    struct cluster_input_write *w = cluster_input_read_trailer(e->bytes).sender == o->process_id
                                         ? TAILQ_FIRST(&o->proposed)
                                         : NULL;
-    while (w && w->w.digest != e->digest)
+    while (w && w->proposal.digest != e->digest)
         w = TAILQ_NEXT(w, link);
     if (w)
         w->has_entry = true;

@@ -7,9 +7,9 @@
 #include "base/quarantine.h"
 #include "base/random.h"
 
-#define PATIENCE_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
-#define LOOPED_NS (2 * KAP_S)   /* for the commit of looped points */
-#define NOTICE_NS KAP_MINUTE    /* for the commit of a notice, which waits behind the writes of an overload */
+#define COMMIT_TIMEOUT_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
+#define LOOPED_WAIT_NS (2 * KAP_S)    /* for the commit of looped points */
+#define CONTROL_TIMEOUT_NS KAP_MINUTE /* for the commit of a notice, which waits behind the writes of an overload */
 #define NOT_COMMITTED \
     "this member does not reach the others, or the tasks are behind: try again at any member; the points count once"
 #define REMOVED "this member is being removed from its cluster: try another one"
@@ -59,13 +59,13 @@ bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret)
     return !in.bad;
 }
 
-struct kap_work cluster_input_work_on(struct kap_str bytes, uint64_t digest)
+struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest)
 {
     struct kap_write w;
     const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
     return (struct kap_work){ KAP_WORK_ENTRY,
                               { cluster_input_read_write(bytes, &w) ? w.db : KAP_STR("") },
-                              trailer.size ? trailer.content : digest };
+                              trailer.size ? trailer.content_hash : digest };
 }
 
 /* ---- on the way to the loop ---- */
@@ -73,14 +73,14 @@ struct kap_work cluster_input_work_on(struct kap_str bytes, uint64_t digest)
 static void write_free(struct cluster_input_write *w)
 {
     kap_buf_done(&w->bytes);
-    kap_buf_done(&w->marks.bytes);
+    kap_buf_done(&w->markers.bytes);
     kap_buf_done(&w->bookmark);
     kap_free(w);
 }
 
-static void close_ticket(struct kap_cluster_input *o, struct kap_dedup_write *t, bool is_committed)
+static void close_dedup_write(struct kap_cluster_input *o, struct kap_dedup_write *t, bool is_committed)
 {
-    const bool is_confirmed = is_committed && !(t->has_left && t->has_left(t->ctx));
+    const bool is_confirmed = is_committed && !(t->has_client_left && t->has_client_left(t->ctx));
     kap_lock(&o->lock);
     kap_arrivals_close_write(&o->arrivals, t, is_confirmed);
     kap_unlock(&o->lock);
@@ -105,65 +105,65 @@ bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done
     if (waited) {
         unlist_client(c);
         c->is_cancelled = true;
-        kap_arrivals_close_write(&o->arrivals, &c->ticket.points, false);
+        kap_arrivals_close_write(&o->arrivals, &c->dedup.points, false);
     }
     kap_unlock(&o->lock);
     return waited;
 }
 
-static void answer_client(struct kap_cluster_input *o, struct cluster_input_client *c)
+static void complete_client(struct kap_cluster_input *o, struct cluster_input_client *c)
 {
     kap_lock(&o->lock);
     unlist_client(c);
     kap_unlock(&o->lock);
     const bool is_confirmed = !c->is_refused && !c->is_cancelled;
     o->refused += !is_confirmed;
-    close_ticket(o, &c->ticket.points, is_confirmed);
+    close_dedup_write(o, &c->dedup.points, is_confirmed);
     if (!c->is_cancelled)
         c->done(c->ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
     kap_free(c);
 }
 
-void cluster_input_answer(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed)
+void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed)
 {
     struct cluster_input_client *c = w->client;
     if (w->bytes.n == 0)
-        o->wants_tick = false;
+        o->is_tick_pending = false;
     kap_lock(&o->lock);
     o->write_bytes -= w->bytes.n;
-    o->looped_answered += w->w.is_looped;
-    pthread_cond_broadcast(&o->has_room);
+    o->looped_completed += w->proposal.is_looped;
+    pthread_cond_broadcast(&o->write_completed);
     kap_unlock(&o->lock);
     write_free(w);
     if (c && !is_committed)
         c->is_refused = true;
-    if (c && --c->left == 0)
-        answer_client(o, c);
+    if (c && --c->pending_writes == 0)
+        complete_client(o, c);
 }
 
-void cluster_input_propose_all(void *order)
+void cluster_input_propose_all(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     kap_lock(&o->lock);
     struct cluster_input_write *w = KAP_STEAL(o->writes);
-    const bool is_ended = o->is_ended;
+    const bool refuses_all = o->refuses_all_writes;
     o->is_posted = false;
     kap_unlock(&o->lock);
     for (struct cluster_input_write *next; w; w = next) {
         next = w->next;
-        if (is_ended) {
-            cluster_input_answer(o, w, false);
+        if (refuses_all) {
+            cluster_input_complete_write(o, w, false);
             continue;
         }
-        w->w.bytes = kap_buf_str(&w->bytes);
-        if (!w->w.digest)
-            w->w.digest = w->bytes.n ? kap_str_hash(w->w.bytes) : kap_random_system_seed();
+        w->proposal.bytes = kap_buf_str(&w->bytes);
+        if (!w->proposal.digest)
+            w->proposal.digest = w->bytes.n ? kap_str_hash(w->proposal.bytes) : kap_random_system_seed();
         o->sent += w->bytes.n > 0;
         cluster_input_add_trailer(o, w);
-        kap_replog_propose(o->delivery, &w->w);
+        kap_replog_propose(o->replog, &w->proposal);
     }
-    if (!is_ended)
-        kap_alerts_touch(o->opts.alerts);
+    if (!refuses_all)
+        kap_alerts_schedule_work(o->opts.alerts);
 }
 
 /* Under the lock. */
@@ -183,22 +183,22 @@ static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w
 void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     kap_lock(&o->lock);
-    const bool repeats = w->w.points && !w->w.patience_ns && !o->is_stopping;
+    const bool repeats = w->proposal.points && !w->proposal.timeout_ns && !o->is_stopping;
     if (repeats) {
         w->is_repeated = true;
-        w->w.digest = 0;
+        w->proposal.digest = 0;
         o->write_bytes -= w->bytes.n;
         add_write(o, w);
     }
     kap_unlock(&o->lock);
     if (!repeats)
-        cluster_input_answer(o, w, false);
+        cluster_input_complete_write(o, w, false);
 }
 
-void cluster_input_tick(void *order)
+void cluster_input_propose_tick(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
-    if (atomic_exchange(&o->wants_tick, true))
+    struct kap_cluster_input *o = cluster_input;
+    if (atomic_exchange(&o->is_tick_pending, true))
         return;
     kap_lock(&o->lock);
     if (!o->is_stopping)
@@ -206,24 +206,24 @@ void cluster_input_tick(void *order)
     kap_unlock(&o->lock);
 }
 
-void cluster_input_propose_change(void *order, int64_t run_ns)
+void cluster_input_propose_change(void *cluster_input, int64_t run_ns)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-    w->w.patience_ns = PATIENCE_NS;
+    w->proposal.timeout_ns = COMMIT_TIMEOUT_NS;
     put_head(&w->bytes, CLUSTER_INPUT_CHANGE, &(struct kap_write){ .now_ns = run_ns });
     kap_lock(&o->lock);
     add_write(o, w);
     kap_unlock(&o->lock);
 }
 
-void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_forwarded_fn done,
+void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx)
 {
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-    w->w.patience_ns = PATIENCE_NS;
+    w->proposal.timeout_ns = COMMIT_TIMEOUT_NS;
     w->client = KAP_NEW(struct cluster_input_client);
-    *w->client = (struct cluster_input_client){ .done = done, .ctx = ctx, .left = 1 };
+    *w->client = (struct cluster_input_client){ .done = done, .ctx = ctx, .pending_writes = 1 };
     put_head(&w->bytes, CLUSTER_INPUT_CHANGE,
              &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
     kap_buf_add(&w->bytes, failures);
@@ -238,17 +238,17 @@ int64_t cluster_input_read_change(struct kap_str bytes)
     return bytes.n && bytes.p[0] == CLUSTER_INPUT_CHANGE && cluster_input_read_write(bytes, &w) ? w.now_ns : 0;
 }
 
-void cluster_input_propose_control_entry(void *order, struct kap_control_entry notice)
+void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control)
 {
-    struct kap_cluster_input *o = order;
-    const char kind = (char)('0' + notice.kind);
-    const struct kap_write head = { .db = notice.subject,
+    struct kap_cluster_input *o = cluster_input;
+    const char kind = (char)('0' + control.kind);
+    const struct kap_write head = { .db = control.subject,
                                     .rp = kap_strn(&kind, 1),
                                     .now_ns = kap_clock_wall(o->opts.clock) };
     kap_lock(&o->lock);
     if (!o->is_stopping) {
         struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-        w->w.patience_ns = NOTICE_NS;
+        w->proposal.timeout_ns = CONTROL_TIMEOUT_NS;
         put_head(&w->bytes, CLUSTER_INPUT_CONTROL, &head);
         add_write(o, w);
     }
@@ -270,7 +270,7 @@ bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_s
 /* ---- parsed points ---- */
 
 /* The next entry has the first points of the batch, which loses them. */
-static struct cluster_input_write *take_points(struct kap_line_batch *rest, unsigned flags, size_t *points)
+static struct cluster_input_write *encode_next_write(struct kap_line_batch *rest, unsigned flags, size_t *points)
 {
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
     struct kap_line_batch part = *rest;
@@ -293,49 +293,50 @@ struct refusal { /* KAP_OK: there is none */
 };
 
 /* Under the lock. */
-static void mark_writes(struct kap_cluster_input *o, struct cluster_input_dedup_write *ticket,
+static void add_markers(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup,
                         struct cluster_input_write *w)
 {
-    cluster_input_number_dedup_write(o, ticket);
-    for (const struct kap_dedup_marker *marks = ticket->points.marks; marks && w; marks += w->points, w = w->next)
-        kap_dedup_markers_append(&w->marks, marks, w->points);
-    kap_free(KAP_STEAL(ticket->points.marks));
+    cluster_input_number_dedup_write(o, dedup);
+    for (const struct kap_dedup_marker *markers = dedup->points.markers; markers && w;
+         markers += w->points, w = w->next)
+        kap_dedup_markers_append(&w->markers, markers, w->points);
+    kap_free(KAP_STEAL(dedup->points.markers));
 }
 
 /* Takes the ticket. After a refusal `done` is not called. */
 static struct refusal queue_points(struct kap_cluster_input *o, const struct kap_line_batch *b,
-                                   const struct cluster_input_dedup_write *ticket, const struct kap_replog_write *how,
-                                   kap_forwarded_fn done, void *ctx)
+                                   const struct cluster_input_dedup_write *dedup, const struct kap_replog_write *how,
+                                   kap_write_result_fn done, void *ctx)
 {
     struct cluster_input_client *c = KAP_NEW(struct cluster_input_client);
     struct cluster_input_write *first = NULL, **end = &first;
     struct refusal refusal = { KAP_OK, "" };
     size_t points = b->n;
-    *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .ticket = *ticket };
+    *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .dedup = *dedup };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
-        struct cluster_input_write *w = *end = take_points(&rest, how->is_resubmitted ? CLUSTER_INPUT_RESUBMITTED : 0,
-                                                           &points);
-        w->w = *how;
-        w->w.points = how->is_resubmitted ? 0 : (uint32_t)w->points;
-        w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
-        w->identity = ticket->messages ? ticket->messages->identity : 0;
-        if (ticket->messages && rest.n == 0)
-            kap_buf_add(&w->bookmark, ticket->messages->bookmark);
-        const struct kap_work work = cluster_input_work_on(kap_buf_str(&w->bytes),
-                                                           w->identity ? w->identity : w->w.digest);
+        struct cluster_input_write *w = *end = encode_next_write(
+            &rest, how->is_resubmitted ? CLUSTER_INPUT_RESUBMITTED : 0, &points);
+        w->proposal = *how;
+        w->proposal.points = how->is_resubmitted ? 0 : (uint32_t)w->points;
+        w->proposal.digest = kap_str_hash(kap_buf_str(&w->bytes));
+        w->identity = dedup->messages ? dedup->messages->identity : 0;
+        if (dedup->messages && rest.n == 0)
+            kap_buf_add(&w->bookmark, dedup->messages->bookmark);
+        const struct kap_work work = cluster_input_describe_work(kap_buf_str(&w->bytes),
+                                                                 w->identity ? w->identity : w->proposal.digest);
         w->client = c;
-        c->left++;
+        c->pending_writes++;
         if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */
             refusal = (struct refusal){ KAP_EINVAL, "this write is " KAP_QUARANTINED ": see kapacitor-ctl crash list" };
         if (w->bytes.n > POINT_BYTES)
             refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
     }
     kap_lock(&o->lock);
-    if (refusal.status == KAP_OK && o->is_ended)
+    if (refusal.status == KAP_OK && o->refuses_all_writes)
         refusal = (struct refusal){ KAP_ESTATE, "this member is stopping: try another one" };
     if (refusal.status == KAP_OK)
-        mark_writes(o, &c->ticket, first);
-    c->is_listed = refusal.status == KAP_OK && how->patience_ns;
+        add_markers(o, &c->dedup, first);
+    c->is_listed = refusal.status == KAP_OK && how->timeout_ns;
     if (c->is_listed)
         LIST_INSERT_HEAD(&o->clients, c, link);
     for (struct cluster_input_write *next; first; first = next) {
@@ -347,19 +348,19 @@ static struct refusal queue_points(struct kap_cluster_input *o, const struct kap
     }
     kap_unlock(&o->lock);
     if (refusal.status != KAP_OK) {
-        kap_dedup_write_done(&c->ticket.points);
+        kap_dedup_write_done(&c->dedup.points);
         kap_free(c);
     }
     return refusal;
 }
 
-static void ignore_answer(void *ctx, enum kap_status status, const char *why)
+static void ignore_result(void *ctx, enum kap_status status, const char *why)
 {
 }
 
 /* InfluxDB repeats no write of a subscription, so it has no use for the commit. While it waited, its writes would pile up, and
  * its writers would then send them in no order. */
-static bool is_answered_early(struct kap_cluster_input *o, const struct kap_line_batch *b)
+static bool is_acknowledged_early(struct kap_cluster_input *o, const struct kap_line_batch *b)
 {
     kap_lock(&o->lock);
     const bool is_early = o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
@@ -369,26 +370,27 @@ static bool is_answered_early(struct kap_cluster_input *o, const struct kap_line
 
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database)
 {
-    return o->refuses && cluster_input_is_forwarded(o, database) ? REMOVED : NULL;
+    return o->is_refusing_clients && cluster_input_is_forwarded(o, database) ? REMOVED : NULL;
 }
 
-void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool must_be_taken,
-                                  kap_forwarded_fn done, kap_has_left_fn has_left, void *done_ctx)
+void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool is_subscription,
+                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = cluster_input_get_database_name(b);
-    const char *why = must_be_taken ? NULL : kap_cluster_input_get_refusal(o, db);
-    const struct kap_replog_write how = { .is_balanced = !must_be_taken && cluster_input_is_forwarded(o, db),
-                                          .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
-    const bool is_early = must_be_taken && is_answered_early(o, b);
-    struct cluster_input_dedup_write ticket;
+    const char *why = is_subscription ? NULL : kap_cluster_input_get_refusal(o, db);
+    const struct kap_replog_write how = { .is_load_balanced = !is_subscription && cluster_input_is_forwarded(o, db),
+                                          .timeout_ns = is_subscription ? 0 : COMMIT_TIMEOUT_NS };
+    const bool is_early = is_subscription && is_acknowledged_early(o, b);
+    struct cluster_input_dedup_write dedup;
     if (!why)
-        cluster_input_make_dedup_write(
-            o, b,
-            &(struct cluster_input_origin){ .is_subscription = must_be_taken, .has_left = has_left, .ctx = done_ctx },
-            &ticket);
+        cluster_input_make_dedup_write(o, b,
+                                       &(struct cluster_input_origin){ .is_subscription = is_subscription,
+                                                                       .has_client_left = has_client_left,
+                                                                       .ctx = done_ctx },
+                                       &dedup);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
-                                       : queue_points(o, b, &ticket, &how, is_early ? ignore_answer : done, done_ctx);
+                                       : queue_points(o, b, &dedup, &how, is_early ? ignore_result : done, done_ctx);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -401,41 +403,41 @@ static bool has_reader_left(void *ctx)
 }
 
 void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
-                                     const struct kap_cluster_input_messages *messages, kap_forwarded_fn done,
+                                     const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
-    const struct kap_replog_write how = { .patience_ns = PATIENCE_NS };
-    struct cluster_input_dedup_write ticket;
+    const struct kap_replog_write how = { .timeout_ns = COMMIT_TIMEOUT_NS };
+    struct cluster_input_dedup_write dedup;
     cluster_input_make_dedup_write(
-        o, b, &(struct cluster_input_origin){ .has_left = has_reader_left, .messages = messages }, &ticket);
-    const struct refusal refusal = queue_points(o, b, &ticket, &how, done, done_ctx);
+        o, b, &(struct cluster_input_origin){ .has_client_left = has_reader_left, .messages = messages }, &dedup);
+    const struct refusal refusal = queue_points(o, b, &dedup, &how, done, done_ctx);
     if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }
 
-void cluster_input_send_again(struct kap_cluster_input *o, const struct kap_line_batch *b,
-                              struct kap_dedup_marker *marks, kap_forwarded_fn done)
+void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_batch *b,
+                            struct kap_dedup_marker *markers, kap_write_result_fn done)
 {
-    const struct cluster_input_dedup_write ticket = { .points.marks = marks };
-    const struct refusal refusal = queue_points(o, b, &ticket, &(struct kap_replog_write){ .is_resubmitted = true },
+    const struct cluster_input_dedup_write dedup = { .points.markers = markers };
+    const struct refusal refusal = queue_points(o, b, &dedup, &(struct kap_replog_write){ .is_resubmitted = true },
                                                 done, o);
     if (refusal.status != KAP_OK)
         done(o, refusal.status, refusal.why);
 }
 
-static void release_writes(void *order)
+static void release_writes(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
+    struct kap_cluster_input *o = cluster_input;
     if (o->is_closed)
         return;
     cluster_input_propose_all(o);
-    kap_replog_resubmitted_all(o->delivery);
-    kap_alerts_touch(o->opts.alerts);
+    kap_replog_end_resubmission(o->replog);
+    kap_alerts_schedule_work(o->opts.alerts);
 }
 
-void cluster_input_sent_all_again(struct kap_cluster_input *o)
+void cluster_input_end_resubmission(struct kap_cluster_input *o)
 {
     kap_loop_post(o->opts.loop, release_writes, o);
 }
@@ -443,20 +445,22 @@ void cluster_input_sent_all_again(struct kap_cluster_input *o)
 /* ---- lines ---- */
 
 /* Lines that arrive while the loop is busy share an entry. Under the lock. */
-static struct cluster_input_write *write_for(struct kap_cluster_input *o, const struct kap_write *w, bool is_of_side)
+static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
+                                                       bool is_of_side)
 {
     struct cluster_input_write *last = o->writes ? o->last_write : NULL;
-    struct kap_write has;
-    if (last && !last->client && !last->is_repeated && !last->w.patience_ns &&
-        last->bytes.n + w->body.n < ENTRY_BYTES && cluster_input_read_write(kap_buf_str(&last->bytes), &has) &&
-        has.is_own == w->is_own && last->w.is_of_side == is_of_side && last->w.is_looped == (w->loop != NULL) &&
-        kap_str_eq(has.db, w->db) && kap_str_eq(has.rp, w->rp))
+    struct kap_write last_head;
+    if (last && !last->client && !last->is_repeated && !last->proposal.timeout_ns &&
+        last->bytes.n + w->body.n < ENTRY_BYTES && cluster_input_read_write(kap_buf_str(&last->bytes), &last_head) &&
+        last_head.is_own == w->is_own && last->proposal.is_bound_to_view == is_of_side &&
+        last->proposal.is_looped == (w->loop != NULL) && kap_str_eq(last_head.db, w->db) &&
+        kap_str_eq(last_head.rp, w->rp))
         return last;
     struct kap_write head = *w;
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct cluster_input_write);
-    last->w.is_looped = w->loop != NULL;
-    last->w.is_of_side = is_of_side;
+    last->proposal.is_looped = w->loop != NULL;
+    last->proposal.is_bound_to_view = is_of_side;
     o->looped += w->loop != NULL;
     put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
     add_write(o, last);
@@ -464,8 +468,8 @@ static struct cluster_input_write *write_for(struct kap_cluster_input *o, const 
 }
 
 /* Returns the number of their points. */
-static size_t make_ticket_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
-                                    struct cluster_input_dedup_write *ret)
+static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
+                                         struct cluster_input_dedup_write *ret)
 {
     static const struct kap_line_batch no_points;
     struct kap_write lines = *w;
@@ -500,38 +504,39 @@ enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const 
     const bool has_failed = scrape && cluster_input_is_failed_scrape(scrape, 0);
     if (has_failed && has_joined_since(o, scrape->points[0].time_ns))
         return KAP_OK;
-    struct cluster_input_dedup_write ticket;
-    const size_t points = make_ticket_for_lines(o, w, &ticket);
+    struct cluster_input_dedup_write dedup;
+    const size_t points = make_dedup_write_for_lines(o, w, &dedup);
     kap_lock(&o->lock);
-    while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
-        kap_cond_wait(&o->has_room, &o->lock);
-    const bool is_taken = o->write_bytes < LINES_BYTES && !o->is_ended;
-    const char *why_not = o->is_ended ? "the server is stopping" : "too many points are waiting for the other members";
-    if (is_taken) {
-        struct cluster_input_write *to = write_for(o, w, has_failed);
-        cluster_input_number_dedup_write(o, &ticket);
-        kap_dedup_markers_append(&to->marks, ticket.points.marks, points);
+    while (may_wait && o->write_bytes >= LINES_BYTES && !o->refuses_all_writes)
+        kap_cond_wait(&o->write_completed, &o->lock);
+    const bool is_accepted = o->write_bytes < LINES_BYTES && !o->refuses_all_writes;
+    const char *why_not = o->refuses_all_writes ? "the server is stopping"
+                                                : "too many points are waiting for the other members";
+    if (is_accepted) {
+        struct cluster_input_write *to = get_write_for_lines(o, w, has_failed);
+        cluster_input_number_dedup_write(o, &dedup);
+        kap_dedup_markers_append(&to->markers, dedup.points.markers, points);
         to->points += points;
-        to->w.points += w->is_own || has_failed ? 0 : (uint32_t)points;
+        to->proposal.points += w->is_own || has_failed ? 0 : (uint32_t)points;
         kap_buf_add(&to->bytes, w->body);
         kap_buf_addc(&to->bytes, '\n');
         o->write_bytes += w->body.n + 1;
     }
     kap_unlock(&o->lock);
-    kap_dedup_write_done(&ticket.points);
-    return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
+    kap_dedup_write_done(&dedup.points);
+    return is_accepted ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
 }
 
-bool cluster_input_await_looped(void *order)
+bool cluster_input_await_looped(void *cluster_input)
 {
-    struct kap_cluster_input *o = order;
-    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LOOPED_NS;
+    struct kap_cluster_input *o = cluster_input;
+    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LOOPED_WAIT_NS;
     kap_lock(&o->lock);
     const uint64_t looped = o->looped;
-    for (int64_t left_ns = LOOPED_NS; o->looped_answered < looped && left_ns > 0;
+    for (int64_t left_ns = LOOPED_WAIT_NS; o->looped_completed < looped && left_ns > 0;
          left_ns = until_ns - kap_clock_mono(o->opts.clock))
-        (void)kap_cond_wait_for(&o->has_room, &o->lock, left_ns);
-    const bool are_answered = o->looped_answered >= looped;
+        (void)kap_cond_wait_for(&o->write_completed, &o->lock, left_ns);
+    const bool have_completed = o->looped_completed >= looped;
     kap_unlock(&o->lock);
-    return are_answered;
+    return have_completed;
 }

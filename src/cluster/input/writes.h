@@ -11,9 +11,9 @@ struct kap_cluster_input;
 
 /* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
  * large, KAP_EINVAL if the write is quarantined, else a reason to try again. `why` is a constant. Called on any thread. */
-typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *why);
-/* Whether the client has stopped waiting for its response. Called on any thread, until kap_forwarded_fn is. */
-typedef bool (*kap_has_left_fn)(void *ctx);
+typedef void (*kap_write_result_fn)(void *ctx, enum kap_status status, const char *why);
+/* Whether the client has stopped waiting for its response. Called on any thread, until kap_write_result_fn is. */
+typedef bool (*kap_has_client_left_fn)(void *ctx);
 
 /* Makes the sideload nodes of all members read their sources again, and waits. KAP_EIO: a source or a member has failed, and the others
  * were reloaded. */
@@ -23,8 +23,8 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *o); /* false: point
 /* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
 /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
-void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool must_be_taken,
-                                  kap_forwarded_fn done, kap_has_left_fn has_left, void *done_ctx);
+void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool is_subscription,
+                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx);
 
 struct kap_cluster_input_messages { /* that were read from Kafka */
     struct kap_str bookmark;        /* see inputs/log/bookmarks.h */
@@ -32,7 +32,7 @@ struct kap_cluster_input_messages { /* that were read from Kafka */
 };
 /* As kap_cluster_input_send_input(). Points that another member has read too count once. */
 void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
-                                     const struct kap_cluster_input_messages *messages, kap_forwarded_fn done,
+                                     const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx);
 bool kap_cluster_input_is_leading(
     struct kap_cluster_input *o); /* It is alone, or it leads and has all input of its view. */

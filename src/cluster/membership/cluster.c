@@ -7,33 +7,33 @@
 #include <limits.h>
 
 #define MEMBER_CALL_NS (10 * INT64_C(1000000000))
-#define LINK_NS (5 * INT64_C(1000000000)) /* a connection to a member that gossips may be missing that long */
+#define LINK_GRACE_NS (5 * INT64_C(1000000000)) /* a connection to a member that gossips may be missing that long */
 
-static void settle(void *arg);
+static void run_update(void *arg);
 
-void kap_cluster_touch(struct kap_cluster *c)
+void kap_cluster_schedule_update(struct kap_cluster *c)
 {
-    if (c->touched || c->closed)
+    if (c->is_update_posted || c->is_closed)
         return;
-    c->touched = true;
-    kap_loop_post(c->opts.loop, settle, c);
+    c->is_update_posted = true;
+    kap_loop_post(c->opts.loop, run_update, c);
 }
 
-#define SAY_AGAIN_NS (60 * INT64_C(1000000000))
+#define WARNING_INTERVAL_NS (60 * INT64_C(1000000000))
 
 bool kap_cluster_may_log(struct kap_cluster *c, const char *text, struct kap_str peer)
 {
     const uint64_t hash = kap_str_hash(kap_str(text)) * 31 + kap_str_hash(peer);
     const int64_t now = kap_clock_mono(c->opts.clock);
     struct kap_cluster_logged *oldest = &c->logged[0];
-    for (size_t i = 0; i < KAP_CLUSTER_LOGGED; i++) {
+    for (size_t i = 0; i < KAP_CLUSTER_WARNINGS_MAX; i++) {
         struct kap_cluster_logged *l = &c->logged[i];
-        if (l->hash == hash && l->at_ns && now - l->at_ns < SAY_AGAIN_NS)
+        if (l->hash == hash && l->at_ns && now - l->at_ns < WARNING_INTERVAL_NS)
             return false;
         if (l->at_ns < oldest->at_ns)
             oldest = l;
     }
-    if (oldest->at_ns && now - oldest->at_ns < SAY_AGAIN_NS)
+    if (oldest->at_ns && now - oldest->at_ns < WARNING_INTERVAL_NS)
         return false;
     *oldest = (struct kap_cluster_logged){ hash, now };
     return true;
@@ -46,37 +46,38 @@ struct member_call {
     uint64_t token;
 };
 
-static void on_member_answer(void *ctx, enum kap_status status, struct kap_str key, struct kap_str bytes,
-                             const struct kap_error *err)
+static void on_member_response(void *ctx, enum kap_status status, struct kap_str key, struct kap_str bytes,
+                               const struct kap_error *err)
 {
     struct member_call *call = ctx;
     struct kap_cluster *c = call->c;
-    kap_members_answer(c->members, call->token, status, key, bytes, err);
+    kap_members_handle_response(c->members, call->token, status, key, bytes, err);
     kap_free(call);
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-static void members_call(void *ctx, struct kap_str address, struct kap_str key, struct kap_str bytes, uint64_t token)
+static void send_member_call(void *ctx, struct kap_str address, struct kap_str key, struct kap_str bytes,
+                             uint64_t token)
 {
     struct kap_cluster *c = ctx;
     struct member_call *call = KAP_NEW(struct member_call);
     *call = (struct member_call){ c, token };
-    kap_rpc_net_call_address(c->rpc, address, key, KAP_RPC_MEMBER, bytes, MEMBER_CALL_NS, on_member_answer, call);
+    kap_rpc_net_call_address(c->rpc, address, key, KAP_RPC_MEMBER, bytes, MEMBER_CALL_NS, on_member_response, call);
 }
 
-static struct kap_str members_caller(void *ctx, uint64_t call)
+static struct kap_str get_caller_ip(void *ctx, uint64_t call)
 {
     const struct kap_cluster *c = ctx;
-    return kap_rpc_net_caller(c->rpc, call);
+    return kap_rpc_net_caller_ip(c->rpc, call);
 }
 
-static void members_reply(void *ctx, uint64_t call, struct kap_str bytes)
+static void send_member_reply(void *ctx, uint64_t call, struct kap_str bytes)
 {
     struct kap_cluster *c = ctx;
     kap_rpc_net_reply(c->rpc, call, KAP_OK, bytes, NULL);
 }
 
-static void members_set_cluster_id(void *ctx, struct kap_str cluster_id)
+static void on_cluster_id_changed(void *ctx, struct kap_str cluster_id)
 {
     struct kap_cluster *c = ctx;
     kap_uuid id;
@@ -90,58 +91,58 @@ static void members_set_cluster_id(void *ctx, struct kap_str cluster_id)
     kap_unlock(&c->lock);
     kap_rpc_net_set_cluster_id(c->rpc, kap_str(id));
     kap_log(KAP_LOG_INFO, "cluster", "cluster ID changed", kap_kv_s("cluster_id", id));
-    c->defined = false;
-    kap_cluster_was_added(c);
+    c->has_synced_definitions = false;
+    kap_cluster_await_definitions(c);
     c->list_dirty = true;
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-static void members_list_changed(void *ctx)
+static void on_list_changed(void *ctx)
 {
     struct kap_cluster *c = ctx;
     c->list_dirty = true;
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-static void members_removed(void *ctx, struct kap_str by)
+static void on_removed(void *ctx, struct kap_str by)
 {
     struct kap_cluster *c = ctx;
     kap_log(KAP_LOG_WARN, "cluster", "this member was removed from its cluster; tasks are kept, disabled",
             kap_kv_n("by", by));
-    c->leaves = false;
-    c->ends_tasks = true;
+    c->is_leaving = false;
+    c->is_disabling_tasks = true;
     c->io.detached(c->io.ctx);
     c->removed_dirty = true;
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-bool kap_cluster_ends_tasks(const struct kap_cluster *c)
+bool kap_cluster_is_disabling_tasks(const struct kap_cluster *c)
 {
-    return c->ends_tasks;
+    return c->is_disabling_tasks;
 }
 
-static void tasks_ended(void *arg)
+static void on_tasks_disabled(void *arg)
 {
     struct kap_cluster *c = arg;
-    c->ends_tasks = false;
-    c->life_dirty = true;
-    kap_cluster_touch(c);
+    c->is_disabling_tasks = false;
+    c->liveness_dirty = true;
+    kap_cluster_schedule_update(c);
 }
 
-void kap_cluster_tasks_ended(struct kap_cluster *c)
+void kap_cluster_note_tasks_disabled(struct kap_cluster *c)
 {
-    kap_loop_post(c->opts.loop, tasks_ended, c);
+    kap_loop_post(c->opts.loop, on_tasks_disabled, c);
 }
 
-static bool members_consents(void *ctx, const struct kap_join *join, struct kap_str proof)
+static bool permits_add(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
 {
     const struct kap_cluster *c = ctx;
     const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
     return (!c->io.has_admin(c->io.ctx) && cluster->shared_secret.n == 0) ||
-           kap_join_tokens_has(c->consents, join, proof);
+           kap_join_tokens_redeem(c->join_tokens, join, proof);
 }
 
-static void members_notice(void *ctx, const char *text, struct kap_str member)
+static void log_member_warning(void *ctx, const char *text, struct kap_str member)
 {
     if (kap_cluster_may_log(ctx, text, member))
         kap_log(KAP_LOG_WARN, "cluster", text, kap_kv_n("member", member));
@@ -149,31 +150,31 @@ static void members_notice(void *ctx, const char *text, struct kap_str member)
 
 /* --- RPC --- */
 
-static enum kap_rpc_welcome rpc_hello(void *ctx, const struct kap_rpc_hello *hello)
+static enum kap_rpc_welcome on_rpc_hello(void *ctx, const struct kap_rpc_hello *hello)
 {
     struct kap_cluster *c = ctx;
-    kap_cluster_touch(c);
-    return kap_members_hello(c->members, kap_str(hello->member_id), kap_str(hello->cluster_id),
-                             kap_str(hello->rpc_address), kap_strn(hello->key, hello->key_n));
+    kap_cluster_schedule_update(c);
+    return kap_members_handle_hello(c->members, kap_str(hello->member_id), kap_str(hello->cluster_id),
+                                    kap_str(hello->rpc_address), kap_strn(hello->key, hello->key_n));
 }
 
-static void rpc_message(void *ctx, struct kap_str member, enum kap_rpc_channel channel, struct kap_str bytes)
+static void on_rpc_message(void *ctx, struct kap_str member, enum kap_rpc_channel channel, struct kap_str bytes)
 {
     struct kap_cluster *c = ctx;
     if (channel == KAP_RPC_CATALOG)
-        kap_catalog_message(c->catalog, member, bytes);
-    else if (channel == KAP_RPC_DELIVERY)
-        c->io.delivery_message(c->io.ctx, member, bytes);
-    kap_cluster_touch(c);
+        kap_catalog_receive(c->catalog, member, bytes);
+    else if (channel == KAP_RPC_REPLOG)
+        c->io.replog_message(c->io.ctx, member, bytes);
+    kap_cluster_schedule_update(c);
 }
 
-static void rpc_request(void *ctx, struct kap_str from, enum kap_rpc_channel channel, uint64_t call,
-                        struct kap_str bytes)
+static void on_rpc_request(void *ctx, struct kap_str from, enum kap_rpc_channel channel, uint64_t call,
+                           struct kap_str bytes)
 {
     struct kap_cluster *c = ctx;
     if (channel == KAP_RPC_MEMBER) {
-        kap_members_request(c->members, from, kap_rpc_net_caller_key(c->rpc, call), call, bytes);
-        kap_cluster_touch(c);
+        kap_members_handle_call(c->members, from, kap_rpc_net_caller_key(c->rpc, call), call, bytes);
+        kap_cluster_schedule_update(c);
         return;
     }
     if (channel == KAP_RPC_DAEMON) {
@@ -185,7 +186,7 @@ static void rpc_request(void *ctx, struct kap_str from, enum kap_rpc_channel cha
                       (struct kap_str){ 0 }, &err);
 }
 
-struct kap_cluster_link *kap_cluster_link_of(struct kap_cluster *c, struct kap_str id)
+struct kap_cluster_link *kap_cluster_find_link(struct kap_cluster *c, struct kap_str id)
 {
     for (size_t i = 0; i < c->nlinks; i++)
         if (kap_str_is(id, c->links[i].id))
@@ -193,45 +194,46 @@ struct kap_cluster_link *kap_cluster_link_of(struct kap_cluster *c, struct kap_s
     return NULL;
 }
 
-int64_t kap_cluster_link_due(struct kap_cluster *c, const char *id)
+int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id)
 {
-    const struct kap_swim_member *seen = kap_cluster_seen(c, id);
-    const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(id));
-    if (!seen || seen->status != KAP_SWIM_ALIVE || !link || link->up)
+    const struct kap_swim_member *seen = kap_cluster_find_in_gossip(c, id);
+    const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(id));
+    if (!seen || seen->status != KAP_SWIM_ALIVE || !link || link->is_up)
         return 0;
-    return KAP_MAX(link->down_ns, seen->since_ns) + LINK_NS;
+    return KAP_MAX(link->down_since_ns, seen->since_ns) + LINK_GRACE_NS;
 }
 
-static void rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const char *why)
+static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const char *why)
 {
     struct kap_cluster *c = ctx;
-    struct kap_cluster_link *link = kap_cluster_link_of(c, member);
+    struct kap_cluster_link *link = kap_cluster_find_link(c, member);
     if (!link)
         return;
-    if (up && !link->up)
+    if (up && !link->is_up)
         kap_log(KAP_LOG_INFO, "rpc", "link up", kap_kv_n("member", member));
-    if (!up && link->up)
+    if (!up && link->is_up)
         kap_log(KAP_LOG_INFO, "rpc", "link down", kap_kv_n("member", member), kap_kv_s("why", why ? why : ""));
     if (up)
-        kap_cluster_follow_own_address(c, member);
+        kap_cluster_learn_own_address(c, member);
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
     /* Further failed dials say nothing new about the member (base/liveness.c). */
-    c->life_dirty |= up || link->up || link->leaves || !link->is_reported || (hard && link->hard_failures < 2);
-    link->leaves = link->leaves && up; /* what comes back stays */
+    c->liveness_dirty |= up || link->is_up || link->is_leaving || !link->is_reported ||
+                         (hard && link->hard_failures < 2);
+    link->is_leaving = link->is_leaving && up; /* what comes back stays */
     link->hard_failures = up ? 0 : link->hard_failures + hard;
-    if (link->up && !up)
-        link->down_ns = kap_clock_mono(c->opts.clock);
+    if (link->is_up && !up)
+        link->down_since_ns = kap_clock_mono(c->opts.clock);
     /* A single reset may come from a firewall, so it counts only if the next dial fails too. */
-    const bool is_unreachable = !up && !(link->up && hard);
+    const bool is_unreachable = !up && !(link->is_up && hard);
     if (is_unreachable && !link->is_reported)
-        kap_gossip_unreachable(c->gossip, member);
+        kap_gossip_report_unreachable(c->gossip, member);
     link->is_reported = is_unreachable;
-    link->up = up;
-    kap_catalog_link(c->catalog, member, up);
-    kap_cluster_touch(c);
+    link->is_up = up;
+    kap_catalog_set_link(c->catalog, member, up);
+    kap_cluster_schedule_update(c);
 }
 
-static void rpc_notice(void *ctx, const char *text, struct kap_str peer)
+static void log_rpc_warning(void *ctx, const char *text, struct kap_str peer)
 {
     if (kap_cluster_may_log(ctx, text, peer))
         kap_log(KAP_LOG_WARN, "rpc", text, kap_kv_n("peer", peer));
@@ -239,7 +241,7 @@ static void rpc_notice(void *ctx, const char *text, struct kap_str peer)
 
 /* --- what follows from changes --- */
 
-static enum kap_gossip_status gossip_status(const struct kap_swim_member *s)
+static enum kap_gossip_status convert_gossip_status(const struct kap_swim_member *s)
 {
     if (!s)
         return KAP_GOSSIP_UNSEEN;
@@ -248,68 +250,72 @@ static enum kap_gossip_status gossip_status(const struct kap_swim_member *s)
     return s->status == KAP_SWIM_SUSPECT ? KAP_GOSSIP_SUSPECT : KAP_GOSSIP_ALIVE;
 }
 
-struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *member)
+struct kap_member_life kap_cluster_get_liveness(struct kap_cluster *c, const char *member)
 {
-    const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(member));
-    return kap_life_judge(kap_str(member),
-                          (struct kap_life_signs){ .gossip = gossip_status(kap_cluster_seen(c, member)),
-                                                   .has_link = link != NULL,
-                                                   .link_is_up = link && link->up,
-                                                   .hard_failures = link ? link->hard_failures : 0,
-                                                   .is_starting = kap_clock_mono(c->opts.clock) < c->silent_at_ns });
+    const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(member));
+    return kap_life_evaluate(
+        kap_str(member),
+        (struct kap_life_signs){ .gossip = convert_gossip_status(kap_cluster_find_in_gossip(c, member)),
+                                 .has_link = link != NULL,
+                                 .link_is_up = link && link->is_up,
+                                 .hard_failures = link ? link->hard_failures : 0,
+                                 .is_starting = kap_clock_mono(c->opts.clock) < c->grace_until_ns });
 }
 
 /* What other threads see of it: where tasks run, and whom one can ask. */
-static void show_lives(struct kap_cluster *c, const struct kap_member_life *lives, size_t n)
+static void publish_liveness(struct kap_cluster *c, const struct kap_member_life *lives, size_t n)
 {
-    const bool is_starting = kap_clock_mono(c->opts.clock) < c->silent_at_ns;
-    struct kap_placement_member places[KAP_MEMBERS_MAX];
+    const bool is_starting = kap_clock_mono(c->opts.clock) < c->grace_until_ns;
+    struct kap_placement_member candidates[KAP_MEMBERS_MAX];
     kap_lock(&c->lock);
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, lives[i].id) : NULL;
-        const bool there = i == 0 ? !c->ends_tasks && c->standing != KAP_CLUSTER_EXCLUDED
-                                  : kap_life_keeps_tasks(lives[i].life, is_starting);
-        places[i] = (struct kap_placement_member){ lives[i].id, there, i == 0 ? c->leaves : link && link->leaves };
+        const struct kap_cluster_link *link = i > 0 ? kap_cluster_find_link(c, lives[i].id) : NULL;
+        const bool is_alive = i == 0 ? !c->is_disabling_tasks && c->readiness != KAP_CLUSTER_EXCLUDED
+                                     : kap_life_keeps_tasks(lives[i].life, is_starting);
+        candidates[i] = (struct kap_placement_member){ lives[i].id, is_alive,
+                                                       i == 0 ? c->is_leaving : link && link->is_leaving };
         if (i == 0)
             continue;
         snprintf(c->others[i - 1].id, sizeof c->others[0].id, "%.*s", KAP_STR_ARG(lives[i].id));
-        c->others[i - 1].lives = there;
-        c->others[i - 1].linked = lives[i].linked;
-        c->others[i - 1].presumed = lives[i].life == KAP_LIFE_PRESUMED;
-        c->others[i - 1].link_due_ns = c->others[i - 1].presumed ? 0 : kap_cluster_link_due(c, c->others[i - 1].id);
+        c->others[i - 1].is_alive = is_alive;
+        c->others[i - 1].is_linked = lives[i].linked;
+        c->others[i - 1].is_presumed_dead = lives[i].life == KAP_LIFE_PRESUMED;
+        c->others[i - 1].link_due_ns = c->others[i - 1].is_presumed_dead
+                                           ? 0
+                                           : kap_cluster_get_link_deadline(c, c->others[i - 1].id);
     }
-    kap_placement_set(&c->placement, places, n, c->task_redundancy);
+    kap_placement_set(&c->placement, candidates, n, c->task_redundancy);
     kap_cluster_note_api_addresses(c);
     kap_unlock(&c->lock);
 }
 
-static void report_lives(struct kap_cluster *c)
+static void report_liveness(struct kap_cluster *c)
 {
     struct kap_member_life lives[KAP_MEMBERS_MAX] = { { .linked = false } };
     const size_t n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < n; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, i);
-        const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, kap_str(m->id)) : NULL;
+        const struct kap_cluster_link *link = i > 0 ? kap_cluster_find_link(c, kap_str(m->id)) : NULL;
         lives[i] = (struct kap_member_life){ .id = kap_str(m->id), .life = KAP_LIFE_ALIVE };
         if (i > 0)
-            lives[i] = kap_cluster_life_of(c, m->id);
-        if (link && !link->up && link->hard_failures == 1)
-            kap_rpc_net_nudge(c->rpc, kap_str(m->id)); /* checks the connection */
+            lives[i] = kap_cluster_get_liveness(c, m->id);
+        if (link && !link->is_up && link->hard_failures == 1)
+            kap_rpc_net_redial(c->rpc, kap_str(m->id)); /* checks the connection */
     }
-    show_lives(c, lives, n);
-    if (!c->defined)
+    publish_liveness(c, lives, n);
+    if (!c->has_synced_definitions)
         lives[0].life = KAP_LIFE_UNKNOWN; /* alert events wait for the definitions of handlers */
     c->io.members_changed(c->io.ctx, lives, n);
 }
 
 /* Reports members that are new in the list, or not in it any more. */
-static void report_of_changes(struct kap_cluster *c, const struct kap_cluster_link *links, size_t n)
+static void log_list_changes(struct kap_cluster *c, const struct kap_cluster_link *links, size_t n)
 {
     char shown[KAP_FINGERPRINT_BYTES];
     for (size_t i = 0; i < n; i++) {
         const struct kap_member_info *m = kap_members_find(c->members, kap_str(links[i].id));
-        if (m && !kap_cluster_link_of(c, kap_str(m->id)))
+        if (m && !kap_cluster_find_link(c, kap_str(m->id)))
             kap_log(KAP_LOG_INFO, "cluster", "member is listed", kap_kv_s("member", m->id),
                     kap_kv_n("rpc", m->rpc_address), kap_kv_s("fingerprint", kap_key_fingerprint(m->key, shown)));
     }
@@ -318,11 +324,11 @@ static void report_of_changes(struct kap_cluster *c, const struct kap_cluster_li
             kap_log(KAP_LOG_INFO, "cluster", "member is not listed any more", kap_kv_s("member", c->links[i].id));
 }
 
-static void follow_links(struct kap_cluster *c)
+static void update_links(struct kap_cluster *c)
 {
     struct kap_cluster_link links[KAP_MEMBERS_MAX] = { 0 };
     struct kap_rpc_peer peers[KAP_MEMBERS_MAX];
-    struct kap_gossip_seed seeds[KAP_MEMBERS_MAX + KAP_CLUSTER_OBSERVERS];
+    struct kap_gossip_seed seeds[KAP_MEMBERS_MAX + KAP_CLUSTER_OBSERVERS_MAX];
     struct kap_str ids[KAP_MEMBERS_MAX];
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const size_t n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
@@ -334,40 +340,40 @@ static void follow_links(struct kap_cluster *c)
         ids[i] = kap_str(m->id);
         if (i == 0)
             continue; /* ourselves */
-        const struct kap_cluster_link *known = kap_cluster_link_of(c, kap_str(m->id));
-        links[others] = known ? *known : (struct kap_cluster_link){ .down_ns = kap_clock_mono(c->opts.clock) };
+        const struct kap_cluster_link *known = kap_cluster_find_link(c, kap_str(m->id));
+        links[others] = known ? *known : (struct kap_cluster_link){ .down_since_ns = kap_clock_mono(c->opts.clock) };
         memcpy(links[others].id, m->id, sizeof links[others].id);
         peers[others] = (struct kap_rpc_peer){ kap_str(m->id), m->rpc_address, m->key };
         seeds[others] = (struct kap_gossip_seed){ m->id, kap_arena_str(arena, m->gossip_address).p };
         others++;
     }
-    report_of_changes(c, links, others);
+    log_list_changes(c, links, others);
     memcpy(c->links, links, others * sizeof links[0]);
     c->nlinks = others;
-    kap_catalog_members(c->catalog, ids, n);
-    kap_rpc_net_peers(c->rpc, peers, others);
+    kap_catalog_set_members(c->catalog, ids, n);
+    kap_rpc_net_set_peers(c->rpc, peers, others);
     const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
     size_t nseeds = others;
-    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS; i++)
+    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS_MAX; i++)
         seeds[nseeds++] = (struct kap_gossip_seed){ NULL, kap_arena_str(arena, config->gossip_join.v[i]).p };
     kap_gossip_set_seeds(c->gossip, seeds, nseeds);
 }
 
 /* A rotation of the gossip key continues when all reachable members have completed its last step. A member that
  * gossip sees, and RPC does not reach yet, is waited for: it uses the old key. */
-static void follow_rotation(struct kap_cluster *c)
+static void advance_key_rotation(struct kap_cluster *c)
 {
     struct kap_str linked[KAP_MEMBERS_MAX];
     size_t n = 0;
     for (size_t i = 0; i < c->nlinks; i++) {
-        const struct kap_swim_member *seen = kap_cluster_seen(c, c->links[i].id);
-        if (c->links[i].up)
+        const struct kap_swim_member *seen = kap_cluster_find_in_gossip(c, c->links[i].id);
+        if (c->links[i].is_up)
             linked[n++] = kap_str(c->links[i].id);
         else if (seen && (seen->status == KAP_SWIM_ALIVE || seen->status == KAP_SWIM_SUSPECT))
             return;
     }
     struct kap_keyring ring;
-    if (n > 0 && kap_keyring_settle(c->catalog, kap_str(c->opts.identity->server_id), linked, n) &&
+    if (n > 0 && kap_keyring_advance(c->catalog, kap_str(c->opts.identity->server_id), linked, n) &&
         kap_keyring_get(c->catalog, &ring))
         kap_log(KAP_LOG_INFO, "cluster", "rotation of the gossip key: next step",
                 kap_kv_s("stage", kap_keyring_stage_name(ring.stage)), kap_kv_i("keys", (int64_t)ring.n));
@@ -375,15 +381,15 @@ static void follow_rotation(struct kap_cluster *c)
 
 static void on_timer(uv_timer_t *timer)
 {
-    kap_cluster_touch(timer->data);
+    kap_cluster_schedule_update(timer->data);
 }
 
-static void arm(struct kap_cluster *c)
+static void arm_timer(struct kap_cluster *c)
 {
-    const int64_t silent_at_ns = kap_clock_mono(c->opts.clock) < c->silent_at_ns ? c->silent_at_ns : INT64_MAX;
+    const int64_t grace_until_ns = kap_clock_mono(c->opts.clock) < c->grace_until_ns ? c->grace_until_ns : INT64_MAX;
     const int64_t deadline = KAP_MIN(
-        KAP_MIN(kap_catalog_deadline(c->catalog), silent_at_ns),
-        KAP_MIN(KAP_MIN(c->relist_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
+        KAP_MIN(kap_catalog_deadline(c->catalog), grace_until_ns),
+        KAP_MIN(KAP_MIN(c->check_entry_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
     if (deadline == INT64_MAX) {
         uv_timer_stop(&c->timer);
         return;
@@ -392,7 +398,7 @@ static void arm(struct kap_cluster *c)
     uv_timer_start(&c->timer, on_timer, (uint64_t)KAP_MAX(wait_ms, 0), 0);
 }
 
-static void show_clocks(struct kap_cluster *c)
+static void publish_clock_bounds(struct kap_cluster *c)
 {
     const struct kap_median_bounds bounds = kap_catalog_get_median_bounds(c->catalog);
     kap_lock(&c->lock);
@@ -422,46 +428,46 @@ const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c)
     return &c->median_clock;
 }
 
-static void settle(void *arg)
+static void run_update(void *arg)
 {
     struct kap_cluster *c = arg;
-    c->touched = false;
-    if (c->closed || !c->started)
+    c->is_update_posted = false;
+    if (c->is_closed || !c->is_started)
         return;
     if (kap_catalog_deadline(c->catalog) <= kap_clock_mono(c->opts.clock))
         kap_catalog_tick(c->catalog);
-    if (c->relist_at_ns <= kap_clock_mono(c->opts.clock)) {
-        c->relist_at_ns = INT64_MAX;
+    if (c->check_entry_at_ns <= kap_clock_mono(c->opts.clock)) {
+        c->check_entry_at_ns = INT64_MAX;
         kap_members_start(c->members);
     }
-    if (c->silent_at_ns != INT64_MIN && c->silent_at_ns <= kap_clock_mono(c->opts.clock)) {
-        c->silent_at_ns = INT64_MIN;
-        c->life_dirty = true;
+    if (c->grace_until_ns != INT64_MIN && c->grace_until_ns <= kap_clock_mono(c->opts.clock)) {
+        c->grace_until_ns = INT64_MIN;
+        c->liveness_dirty = true;
     }
-    kap_cluster_follow_readiness(c);
+    kap_cluster_update_readiness(c);
     if (c->list_dirty) {
         c->list_dirty = false;
-        c->life_dirty = true;
+        c->liveness_dirty = true;
         if (!c->has_lost_identity)
-            kap_members_claim(c->members);
-        kap_cluster_copy_list(c);
+            kap_members_claim_own_entry(c->members);
+        kap_cluster_save_member_list(c);
         kap_cluster_announce_addresses(c);
-        follow_links(c);
-        kap_cluster_follow_gossip(c);
+        update_links(c);
+        kap_cluster_update_gossip(c);
     }
-    show_clocks(c);
-    if (!c->defined && (c->nlinks == 0 ? !c->joins : kap_catalog_agrees(c->catalog)))
-        c->defined = c->life_dirty = true;
-    if (c->life_dirty) {
-        c->life_dirty = false;
-        report_lives(c);
+    publish_clock_bounds(c);
+    if (!c->has_synced_definitions && (c->nlinks == 0 ? !c->is_joining : kap_catalog_has_agreed_peer(c->catalog)))
+        c->has_synced_definitions = c->liveness_dirty = true;
+    if (c->liveness_dirty) {
+        c->liveness_dirty = false;
+        report_liveness(c);
     }
     if (c->removed_dirty) {
         c->removed_dirty = false;
         c->io.removed(c->io.ctx);
     }
-    follow_rotation(c);
-    arm(c);
+    advance_key_rotation(c);
+    arm_timer(c);
 }
 
 /* --- life --- */
@@ -477,14 +483,14 @@ static enum kap_status open_tls(struct kap_cluster *c, struct kap_error *err)
     }
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     if (rpc->tls_ca.n) {
-        if (kap_tls_of_ca(kap_arena_str(arena, rpc->tls_ca).p, kap_arena_str(arena, rpc->tls_cert).p,
-                          kap_arena_str(arena, rpc->tls_key).p, &c->tls, err) != KAP_OK)
+        if (kap_tls_new_with_ca(kap_arena_str(arena, rpc->tls_ca).p, kap_arena_str(arena, rpc->tls_cert).p,
+                                kap_arena_str(arena, rpc->tls_key).p, &c->tls, err) != KAP_OK)
             return kap_wrap(err, "[rpc]");
         kap_log(KAP_LOG_INFO, "rpc", "members need a certificate of the operator's CA", kap_kv_n("ca", rpc->tls_ca));
         return KAP_OK;
     }
     const char *path = kap_arena_printf(arena, "%s/member.key", c->opts.data_dir);
-    KAP_TRY(kap_tls_own(path, c->opts.identity->server_id, &c->tls, err));
+    KAP_TRY(kap_tls_new_self_signed(path, c->opts.identity->server_id, &c->tls, err));
     kap_log(KAP_LOG_INFO, "rpc", "this member's key",
             kap_kv_s("fingerprint", kap_key_fingerprint(kap_tls_key(c->tls), shown)));
     return KAP_OK;
@@ -496,13 +502,13 @@ enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_
     struct kap_tls *fresh;
     if (rpc->tls_ca.n == 0)
         return KAP_OK;
-    KAP_TRY(kap_tls_of_ca(rpc->tls_ca.p, rpc->tls_cert.p, rpc->tls_key.p, &fresh, err));
+    KAP_TRY(kap_tls_new_with_ca(rpc->tls_ca.p, rpc->tls_cert.p, rpc->tls_key.p, &fresh, err));
     kap_tls_replace(c->tls, fresh);
     return KAP_OK;
 }
 
 /* [rpc] enable-grpc-logging */
-static void rpc_trace(void *ctx, struct kap_str address, struct kap_str member, bool dialled, const char *why)
+static void log_rpc_connection(void *ctx, struct kap_str address, struct kap_str member, bool dialled, const char *why)
 {
     (void)ctx;
     kap_log(KAP_LOG_INFO, "rpc", why ? "connection ends" : "connection begins", kap_kv_n("address", address),
@@ -512,25 +518,25 @@ static void rpc_trace(void *ctx, struct kap_str address, struct kap_str member, 
 static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
 {
     const struct kap_config_rpc *rpc = kap_config_section(c->opts.config, "rpc");
-    kap_config_advertise(rpc->advertise_address, rpc->bind_address, c->opts.hostname, &c->rpc_address);
+    kap_config_advertised_address(rpc->advertise_address, rpc->bind_address, c->opts.hostname, &c->rpc_address);
     struct kap_rpc_net_config config = { .loop = kap_loop_uv(c->opts.loop),
                                          .bind_address = rpc->bind_address,
                                          .self = kap_str(c->opts.identity->server_id),
                                          .advertise = kap_buf_str(&c->rpc_address),
                                          .tls = c->tls };
-    const struct kap_rpc_net_io io = { .hello = rpc_hello,
-                                       .message = rpc_message,
-                                       .request = rpc_request,
-                                       .link = rpc_link,
-                                       .notice = rpc_notice,
-                                       .trace = rpc->enable_grpc_logging ? rpc_trace : NULL,
+    const struct kap_rpc_net_io io = { .hello = on_rpc_hello,
+                                       .message = on_rpc_message,
+                                       .request = on_rpc_request,
+                                       .link = on_rpc_link,
+                                       .notice = log_rpc_warning,
+                                       .trace = rpc->enable_grpc_logging ? log_rpc_connection : NULL,
                                        .ctx = c };
     enum kap_status status = kap_rpc_net_new(&config, &io, &c->rpc, err);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    if (status != KAP_OK && kap_cluster_any_port_will_do(c, "rpc", err)) {
-        config.bind_address = kap_cluster_free_port(arena);
+    if (status != KAP_OK && kap_cluster_may_use_any_port(c, "rpc", err)) {
+        config.bind_address = kap_cluster_find_free_port(arena);
         kap_buf_reset(&c->rpc_address);
-        kap_config_advertise((struct kap_str){ 0 }, config.bind_address, c->opts.hostname, &c->rpc_address);
+        kap_config_advertised_address((struct kap_str){ 0 }, config.bind_address, c->opts.hostname, &c->rpc_address);
         config.advertise = kap_buf_str(&c->rpc_address);
         status = kap_rpc_net_new(&config, &io, &c->rpc, err);
     }
@@ -553,34 +559,34 @@ static void open_members(struct kap_cluster *c)
     if (gethostname(machine, sizeof machine - 1) == 0)
         config.self.machine = kap_str(machine);
     config.self.fixed = kap_cluster_fixed_addresses(c);
-    config.keyring = c->own_ring;
+    config.manages_keyring = c->manages_keyring;
     if (c->tls)
         config.self.key = kap_tls_key(c->tls);
-    struct kap_members_io io = { .call = members_call,
-                                 .reply = members_reply,
-                                 .consents = members_consents,
-                                 .caller = members_caller,
+    struct kap_members_io io = { .call = send_member_call,
+                                 .reply = send_member_reply,
+                                 .permits_add = permits_add,
+                                 .get_caller_ip = get_caller_ip,
                                  .finished = kap_cluster_command_finished,
-                                 .set_cluster_id = members_set_cluster_id,
-                                 .list_changed = members_list_changed,
-                                 .removed = members_removed,
-                                 .notice = members_notice,
+                                 .set_cluster_id = on_cluster_id_changed,
+                                 .list_changed = on_list_changed,
+                                 .removed = on_removed,
+                                 .notice = log_member_warning,
                                  .renew_identity = kap_cluster_renew_identity,
                                  .ctx = c };
     kap_cluster_join_setup(c, &config, &io);
-    c->consents = kap_join_tokens_new(c->opts.clock);
+    c->join_tokens = kap_join_tokens_new(c->opts.clock);
     c->members = kap_members_new(&config, &io);
 }
 
 /* Before any member was heard. */
-static void show_list(struct kap_cluster *c)
+static void publish_initial_list(struct kap_cluster *c)
 {
     struct kap_member_life lives[KAP_MEMBERS_MAX] = { 0 };
     const size_t n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < n; i++)
         lives[i] = (struct kap_member_life){ .id = kap_str(kap_members_at(c->members, i)->id),
                                              .life = i == 0 ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN };
-    show_lives(c, lives, n);
+    publish_liveness(c, lives, n);
 }
 
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,
@@ -590,52 +596,52 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     *ret = c; /* closed by the caller also when the rest fails */
     c->opts = *opts;
     c->io = *io;
-    c->relist_at_ns = INT64_MAX;
+    c->check_entry_at_ns = INT64_MAX;
     kap_mutex_init(&c->lock, "membership/cluster");
     pthread_cond_init(&c->finished, NULL);
     memcpy(c->cluster_id, opts->identity->cluster_id, sizeof c->cluster_id);
     uv_timer_init(kap_loop_uv(opts->loop), &c->timer);
     c->timer.data = c;
     const struct kap_config_http *http = kap_config_section(opts->config, "http");
-    kap_config_advertise(http->advertise_address, http->bind_address, opts->hostname, &c->api_address);
+    kap_config_advertised_address(http->advertise_address, http->bind_address, opts->hostname, &c->api_address);
     KAP_TRY(kap_cluster_open_catalog(c, err));
     KAP_TRY(kap_cluster_read_former(c, err));
     KAP_TRY(open_tls(c, err));
     KAP_TRY(open_rpc(c, err));
     KAP_TRY(kap_cluster_open_gossip(c, err));
     open_members(c);
-    c->silent_at_ns = kap_clock_mono(opts->clock) + KAP_START_ABSENT_NS;
+    c->grace_until_ns = kap_clock_mono(opts->clock) + KAP_START_ABSENT_NS;
     c->has_lost_identity = opts->has_lost_identity;
-    kap_cluster_open_readiness(c);
-    show_list(c);
+    kap_cluster_init_readiness(c);
+    publish_initial_list(c);
     return KAP_OK;
 }
 
 void kap_cluster_start(struct kap_cluster *c)
 {
-    c->started = true;
+    c->is_started = true;
     c->list_dirty = true;
     if (!c->has_lost_identity) /* its entry keeps the key that the others know */
         kap_members_start(c->members);
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
 void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx)
 {
-    if (!kap_swim_enabled(kap_gossip_core(c->gossip))) {
+    if (!kap_swim_is_enabled(kap_gossip_core(c->gossip))) {
         kap_loop_post(c->opts.loop, done, ctx);
         return;
     }
-    c->left = done;
-    c->left_ctx = ctx;
+    c->on_left = done;
+    c->on_left_ctx = ctx;
     kap_gossip_leave(c->gossip);
 }
 
 void kap_cluster_close(struct kap_cluster *c)
 {
-    if (!c || c->closed)
+    if (!c || c->is_closed)
         return;
-    c->closed = true;
+    c->is_closed = true;
     uv_close((uv_handle_t *)&c->timer, NULL);
     if (c->members)
         kap_members_stop_joining(c->members);
@@ -653,7 +659,7 @@ void kap_cluster_free(struct kap_cluster *c)
         kap_catalog_db_close(c->db);
     kap_cluster_forget_former(c);
     kap_members_free(c->members);
-    kap_join_tokens_free(c->consents);
+    kap_join_tokens_free(c->join_tokens);
     kap_catalog_free(c->catalog);
     kap_tls_free(c->tls);
     kap_buf_done(&c->gossip_address);
@@ -670,22 +676,22 @@ struct kap_catalog *kap_cluster_catalog(struct kap_cluster *c)
     return c->catalog;
 }
 
-void kap_cluster_settle(struct kap_cluster *c)
+void kap_cluster_notify_change(struct kap_cluster *c)
 {
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool leaves)
+void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool is_leaving)
 {
-    struct kap_cluster_link *link = member.n ? kap_cluster_link_of(c, member) : NULL;
+    struct kap_cluster_link *link = member.n ? kap_cluster_find_link(c, member) : NULL;
     if (member.n && !link)
         return;
     if (link)
-        link->leaves = leaves;
+        link->is_leaving = is_leaving;
     else
-        c->leaves = leaves && c->nlinks > 0; /* It may have been removed already. */
-    c->life_dirty = true;
-    kap_cluster_touch(c);
+        c->is_leaving = is_leaving && c->nlinks > 0; /* It may have been removed already. */
+    c->liveness_dirty = true;
+    kap_cluster_schedule_update(c);
 }
 
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member)
@@ -693,7 +699,7 @@ bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member)
     return kap_str_is(member, c->opts.identity->server_id);
 }
 
-struct kap_placement kap_cluster_placement(struct kap_cluster *c)
+struct kap_placement kap_cluster_get_placement(struct kap_cluster *c)
 {
     kap_lock(&c->lock);
     const struct kap_placement p = c->placement;
@@ -701,25 +707,25 @@ struct kap_placement kap_cluster_placement(struct kap_cluster *c)
     return p;
 }
 
-bool kap_cluster_places(struct kap_cluster *c, struct kap_str task)
+bool kap_cluster_is_placed_here(struct kap_cluster *c, struct kap_str task)
 {
-    const struct kap_placement p = kap_cluster_placement(c);
-    return kap_placement_runs(&p, task, kap_str(c->opts.identity->server_id));
+    const struct kap_placement p = kap_cluster_get_placement(c);
+    return kap_placement_is_replica(&p, task, kap_str(c->opts.identity->server_id));
 }
 
-uint64_t kap_cluster_token(struct kap_cluster *c)
+uint64_t kap_cluster_next_token(struct kap_cluster *c)
 {
-    return ++c->next_token;
+    return ++c->last_token;
 }
 
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx)
 {
-    c->durable = fn;
-    c->durable_ctx = ctx;
+    c->on_durable = fn;
+    c->on_durable_ctx = ctx;
 }
 
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes)
 {
-    return kap_rpc_net_send(c->rpc, member, KAP_RPC_DELIVERY, bytes);
+    return kap_rpc_net_send(c->rpc, member, KAP_RPC_REPLOG, bytes);
 }

@@ -21,7 +21,7 @@ struct kap_cluster_io {
     void (*definition_changed)(void *ctx, const struct kap_catalog_entry *e, bool local);
     /* Members, or how they live, changed. */
     void (*members_changed)(void *ctx, const struct kap_member_life *members, size_t n);
-    void (*delivery_message)(void *ctx, struct kap_str member, struct kap_str bytes);
+    void (*replog_message)(void *ctx, struct kap_str member, struct kap_str bytes);
     /* A call of another member's daemon; see cluster/membership/peers.h. */
     void (*peer_call)(void *ctx, struct kap_str member, uint64_t number, struct kap_str bytes);
     /* An operator asked for the removal of a member: what is to be done before. On the operator's thread. */
@@ -74,10 +74,10 @@ void kap_cluster_start(struct kap_cluster *c);
 enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err);
 /* After io.removed(): the tasks that this member had in its cluster are disabled; what is enabled from here on runs. Any
  * thread. */
-void kap_cluster_tasks_ended(struct kap_cluster *c);
+void kap_cluster_note_tasks_disabled(struct kap_cluster *c);
 /* This member was removed, and its tasks are not disabled yet. They still process their backlog, but its former cluster makes
  * the outputs for those points. Any thread. */
-bool kap_cluster_ends_tasks(const struct kap_cluster *c);
+bool kap_cluster_is_disabling_tasks(const struct kap_cluster *c);
 /* Announces the leave and calls done(ctx) when the others know, or after a bounded time. */
 void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx);
 /* Closes sockets and timers, at once; the loop then runs until their handles are closed. */
@@ -88,27 +88,27 @@ struct kap_catalog *kap_cluster_catalog(struct kap_cluster *c);
 /* Writes a copy of the catalog's database, with all definitions, to a new file. Any thread but the loop's. */
 enum kap_status kap_cluster_copy_definitions(struct kap_cluster *c, const char *path, struct kap_error *err);
 /* After any input to the catalog from outside: carries out what follows from it. */
-void kap_cluster_settle(struct kap_cluster *c);
-/* A change that was given this token (kap_cluster_token()) is durable: on_done was set by the caller. */
-uint64_t kap_cluster_token(struct kap_cluster *c);
+void kap_cluster_notify_change(struct kap_cluster *c);
+/* A change that was given this token (kap_cluster_next_token()) is durable: on_done was set by the caller. */
+uint64_t kap_cluster_next_token(struct kap_cluster *c);
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx);
 /* The members that have all alert events, the one that delivers them first; for the API. */
-void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, size_t n);
+void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n);
 /* About alert events; may be lost. */
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes);
 
 /* A member is leaving and takes no tasks any more, or stays after all; "" is this one. The loop's thread. */
-void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool leaves);
+void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool is_leaving);
 /* Does this member run a copy of the task? By [cluster] task-redundancy and the members that live. Any thread. */
-bool kap_cluster_places(struct kap_cluster *c, struct kap_str task);
+bool kap_cluster_is_placed_here(struct kap_cluster *c, struct kap_str task);
 bool kap_cluster_has_join(const struct kap_cluster *c); /* [cluster] join */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
 /* Its wall time is the median of the clocks of this member and the connected ones; of two, the earlier. It is not slewed, and goes
  * back a little with a delayed message. Called at the start; any thread may read the clock. */
 const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c);
 /* Where all tasks run, as this member sees it now: kap_placement_rank() and _copies() for one. Any thread. */
-struct kap_placement kap_cluster_placement(struct kap_cluster *c);
+struct kap_placement kap_cluster_get_placement(struct kap_cluster *c);
 
 /* Is it the API address of a member, "host:port", or the host of one? Any thread; does not wait. */
 bool kap_cluster_has_api_address(void *cluster, struct kap_str address);

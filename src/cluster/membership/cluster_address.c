@@ -17,7 +17,7 @@ unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c)
            (http->advertise_address.n ? KAP_FIXED_API : 0U);
 }
 
-static bool update(struct kap_buf *to, struct kap_str from)
+static bool update_address(struct kap_buf *to, struct kap_str from)
 {
     if (kap_str_eq(kap_buf_str(to), from))
         return false;
@@ -33,10 +33,10 @@ void kap_cluster_announce_addresses(struct kap_cluster *c)
     struct kap_error err;
     if (!self)
         return;
-    update(&c->gossip_address, self->gossip_address);
-    const bool rpc = update(&c->rpc_address, self->rpc_address);
-    const bool api = update(&c->api_address, self->api_address);
-    if (!rpc && !api)
+    update_address(&c->gossip_address, self->gossip_address);
+    const bool has_rpc_changed = update_address(&c->rpc_address, self->rpc_address);
+    const bool has_api_changed = update_address(&c->api_address, self->api_address);
+    if (!has_rpc_changed && !has_api_changed)
         return;
     kap_log(KAP_LOG_INFO, "cluster", "others reach this member at", kap_kv_n("rpc", self->rpc_address),
             kap_kv_n("api", self->api_address));
@@ -51,20 +51,20 @@ static bool is_outdated(struct kap_str rpc_address)
     char host[KAP_GOSSIP_HOST_BYTES], port[KAP_GOSSIP_PORT_BYTES];
     struct kap_swim_addr listed;
     KAP_AUTO_FREE char *text = kap_strndup(rpc_address.p, rpc_address.n);
-    return kap_gossip_addr_split(text, host, port) && kap_gossip_addr_of_text(host, &listed) &&
-           !kap_gossip_addr_is_here(&listed);
+    return kap_gossip_addr_split(text, host, port) && kap_gossip_addr_parse_ip(host, &listed) &&
+           !kap_gossip_addr_is_local(&listed);
 }
 
-void kap_cluster_follow_own_address(struct kap_cluster *c, struct kap_str member)
+void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member)
 {
     char ip[KAP_IP_BYTES];
     struct kap_swim_addr seen;
     const struct kap_member_info *self = kap_members_at(c->members, 0);
-    if (!self || !kap_rpc_net_seen_at(c->rpc, member, ip) || !kap_gossip_addr_of_text(ip, &seen))
+    if (!self || !kap_rpc_net_get_own_ip(c->rpc, member, ip) || !kap_gossip_addr_parse_ip(ip, &seen))
         return;
-    kap_gossip_seen_at(c->gossip, ip);
-    if (!kap_gossip_addr_is_loopback(&seen) && kap_gossip_addr_is_here(&seen) && is_outdated(self->rpc_address))
-        kap_members_moved(c->members, kap_str(ip));
+    kap_gossip_report_own_ip(c->gossip, ip);
+    if (!kap_gossip_addr_is_loopback(&seen) && kap_gossip_addr_is_local(&seen) && is_outdated(self->rpc_address))
+        kap_members_set_own_ip(c->members, kap_str(ip));
 }
 
 void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen)
@@ -79,12 +79,13 @@ void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_membe
         return;
     struct kap_swim_addr at = seen->addr;
     at.port = (uint16_t)number;
-    kap_rpc_net_hint(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
+    kap_rpc_net_hint_address(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
 }
 
-static bool runs(const struct kap_cluster *c, size_t member)
+static bool is_running(const struct kap_cluster *c, size_t member)
 {
-    return member == 0 || member > c->nothers || (c->others[member - 1].lives && !c->others[member - 1].presumed);
+    return member == 0 || member > c->nothers ||
+           (c->others[member - 1].is_alive && !c->others[member - 1].is_presumed_dead);
 }
 
 /* People open a page by any name of the machine: those of the other addresses count as well. */
@@ -96,16 +97,16 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c)
         if (!m || m->api_address.n == 0)
             continue;
         const struct kap_str all[] = { m->api_address, m->rpc_address, m->gossip_address };
-        const size_t port = kap_address_split(m->api_address).host.n;
+        const size_t port_offset = kap_address_split(m->api_address).host.n;
         for (size_t k = 0; k < KAP_COUNT(all); k++)
-            kap_buf_addf(&c->api_addresses, "%c%.*s%.*s ", runs(c, i) ? '+' : '-',
-                         KAP_STR_ARG(kap_address_split(all[k]).host), (int)(m->api_address.n - port),
-                         m->api_address.p + port);
+            kap_buf_addf(&c->api_addresses, "%c%.*s%.*s ", is_running(c, i) ? '+' : '-',
+                         KAP_STR_ARG(kap_address_split(all[k]).host), (int)(m->api_address.n - port_offset),
+                         m->api_address.p + port_offset);
     }
 }
 
 /* '+': of a member that runs; '-': of members that do not; '\0': of none. */
-static char look_up(struct kap_cluster *c, struct kap_str address)
+static char look_up_api_address(struct kap_cluster *c, struct kap_str address)
 {
     char found = '\0';
     kap_lock(&c->lock);
@@ -123,10 +124,10 @@ static char look_up(struct kap_cluster *c, struct kap_str address)
 
 bool kap_cluster_has_api_address(void *cluster, struct kap_str address)
 {
-    return look_up(cluster, address) != '\0';
+    return look_up_api_address(cluster, address) != '\0';
 }
 
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address)
 {
-    return look_up(c, address) == '-';
+    return look_up_api_address(c, address) == '-';
 }

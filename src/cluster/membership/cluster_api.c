@@ -13,10 +13,10 @@
 struct kap_cluster_command { /* on the stack of the thread that waits for it */
     struct kap_cluster *c;
     struct kap_str argument, fingerprint, join_token;
-    bool remove;
+    bool is_remove;
     kap_uuid member; /* whom it was about */
     uint64_t token;
-    bool finished;
+    bool is_finished;
     enum kap_status status;
     struct kap_error *err;
     struct kap_cluster_command *next;
@@ -36,7 +36,7 @@ void kap_cluster_command_finished(void *ctx, uint64_t token, enum kap_status sta
             *cmd->err = *err;
         cmd->status = status;
         snprintf(cmd->member, sizeof cmd->member, "%.*s", KAP_STR_ARG(member));
-        cmd->finished = true;
+        cmd->is_finished = true;
         pthread_cond_broadcast(&c->finished);
         kap_unlock(&c->lock);
         return;
@@ -47,14 +47,14 @@ static void command_on_loop(void *arg)
 {
     struct kap_cluster_command *cmd = arg;
     struct kap_cluster *c = cmd->c;
-    cmd->token = ++c->next_token;
+    cmd->token = ++c->last_token;
     cmd->next = c->commands;
     c->commands = cmd;
-    if (cmd->remove)
+    if (cmd->is_remove)
         kap_members_remove(c->members, cmd->argument, cmd->token);
     else
         kap_members_add_with_token(c->members, cmd->argument, cmd->fingerprint, cmd->join_token, cmd->token);
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
 static enum kap_status run_command(struct kap_cluster_command *cmd)
@@ -63,7 +63,7 @@ static enum kap_status run_command(struct kap_cluster_command *cmd)
     if (!kap_loop_call(c->opts.loop, command_on_loop, cmd))
         return kap_fail(cmd->err, KAP_ESTATE, "the server is shutting down");
     kap_lock(&c->lock);
-    while (!cmd->finished)
+    while (!cmd->is_finished)
         kap_cond_wait(&c->finished, &c->lock);
     kap_unlock(&c->lock);
     return cmd->status;
@@ -76,15 +76,15 @@ struct listing {
     struct kap_arena *arena;
     struct kap_listed_member members[KAP_MEMBERS_MAX];
     size_t n;
-    bool initialized;
+    bool is_initialized;
 };
 
-const char *kap_cluster_status_of(const struct kap_cluster *c, const struct kap_member_info *m)
+const char *kap_cluster_get_member_status(const struct kap_cluster *c, const struct kap_member_info *m)
 {
-    const struct kap_swim_member *s = kap_cluster_seen(c, m->id);
+    const struct kap_swim_member *s = kap_cluster_find_in_gossip(c, m->id);
     if (s)
         return kap_swim_status_name(s->status);
-    return kap_rpc_net_linked(c->rpc, kap_str(m->id)) ? "alive" : "failed";
+    return kap_rpc_net_is_linked(c->rpc, kap_str(m->id)) ? "alive" : "failed";
 }
 
 static void list_on_loop(void *arg)
@@ -92,10 +92,10 @@ static void list_on_loop(void *arg)
     char shown[KAP_FINGERPRINT_BYTES];
     struct listing *l = arg;
     const struct kap_cluster *c = l->c;
-    l->initialized = kap_members_initialized(c->members);
+    l->is_initialized = kap_members_is_initialized(c->members);
     l->n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
     size_t order[KAP_MEMBERS_MAX];
-    kap_members_order(c->members, order);
+    kap_members_get_order(c->members, order);
     for (size_t i = 0; i < l->n; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, order[i]);
         l->members[i] = (struct kap_listed_member){
@@ -105,7 +105,7 @@ static void list_on_loop(void *arg)
             .api_address = kap_arena_str(l->arena, m->api_address),
             .roles = kap_arena_str(l->arena, m->roles),
             .fingerprint = kap_arena_str(l->arena, kap_str(kap_key_fingerprint(m->key, shown))),
-            .status = kap_str(order[i] == 0 ? "alive" : kap_cluster_status_of(c, m)),
+            .status = kap_str(order[i] == 0 ? "alive" : kap_cluster_get_member_status(c, m)),
         };
     }
 }
@@ -124,7 +124,7 @@ bool kap_cluster_is_initialized(struct kap_cluster *c)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct listing l = { .c = c, .arena = arena };
     kap_loop_call(l.c->opts.loop, list_on_loop, &l);
-    return l.initialized;
+    return l.is_initialized;
 }
 
 void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid server_id)
@@ -135,27 +135,27 @@ void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid se
     memcpy(server_id, c->opts.identity->server_id, sizeof c->opts.identity->server_id);
 }
 
-struct removal {
+struct removal_query {
     struct kap_cluster *c;
     struct kap_str id;
-    bool found;
+    bool was_removed;
 };
 
-static void removal_on_loop(void *arg)
+static void check_removed_on_loop(void *arg)
 {
-    struct removal *r = arg;
-    r->found = kap_catalog_was_dropped(r->c->catalog, KAP_CATALOG_MEMBER, r->id);
+    struct removal_query *r = arg;
+    r->was_removed = kap_catalog_has_tombstone(r->c->catalog, KAP_CATALOG_MEMBER, r->id);
 }
 
 bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id)
 {
-    struct removal r = { .c = c, .id = member_id };
-    kap_loop_call(r.c->opts.loop, removal_on_loop, &r);
-    return r.found;
+    struct removal_query r = { .c = c, .id = member_id };
+    kap_loop_call(r.c->opts.loop, check_removed_on_loop, &r);
+    return r.was_removed;
 }
 
 /* No member answered there. Every other port of a member says by HTTP what it is. */
-static void name_port(struct kap_str address, struct kap_error *err)
+static void suggest_rpc_port(struct kap_str address, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_address parts = kap_address_split(address);
@@ -167,13 +167,13 @@ static void name_port(struct kap_str address, struct kap_error *err)
     if (!parts.has_port)
         return;
     kap_http_client_request(&rq, &reply, arena);
-    json_t *who = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
-    const json_int_t port = json_integer_value(json_object_get(who, "rpc-port"));
-    const char *is = json_string_value(json_object_get(who, "port"));
+    json_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    const json_int_t port = json_integer_value(json_object_get(health, "rpc-port"));
+    const char *port_name = json_string_value(json_object_get(health, "port"));
     if (port > 0)
         kap_fail(err, KAP_EINVAL, "%.*s is the port of %s: members are added by their RPC port, here %.*s:%d",
-                 KAP_STR_ARG(address), is ? is : "the HTTP API", KAP_STR_ARG(parts.host), (int)port);
-    json_decref(who);
+                 KAP_STR_ARG(address), port_name ? port_name : "the HTTP API", KAP_STR_ARG(parts.host), (int)port);
+    json_decref(health);
 }
 
 int kap_cluster_get_rpc_port(struct kap_cluster *c)
@@ -191,7 +191,7 @@ enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc
     };
     if (run_command(&cmd) != KAP_OK) {
         if (cmd.status == KAP_EIO || cmd.status == KAP_ETIMEOUT)
-            name_port(rpc_address, err);
+            suggest_rpc_port(rpc_address, err);
         return err->status;
     }
     memcpy(ret_id, cmd.member, sizeof cmd.member);
@@ -201,12 +201,12 @@ enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc
 void kap_cluster_make_join_token(struct kap_cluster *c, char ret[KAP_JOIN_TOKEN_SIZE])
 {
     _Static_assert(KAP_JOIN_TOKEN_SIZE == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
-    kap_join_tokens_create(c->consents, ret);
+    kap_join_tokens_create(c->join_tokens, ret);
 }
 
 enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str member_id, struct kap_error *err)
 {
-    struct kap_cluster_command cmd = { .c = c, .argument = member_id, .remove = true, .err = err };
+    struct kap_cluster_command cmd = { .c = c, .argument = member_id, .is_remove = true, .err = err };
     *err = (struct kap_error){ .status = KAP_OK };
     cmd.c->io.before_removal(cmd.c->io.ctx, member_id);
     return run_command(&cmd);
@@ -228,8 +228,8 @@ static void count_members(struct stats *s)
     s->alive = 1;
     for (size_t k = 1; k < s->members; k++) {
         const struct kap_member_info *m = kap_members_at(s->c->members, k);
-        s->alive += strcmp(kap_cluster_status_of(s->c, m), "alive") == 0;
-        s->linked += kap_rpc_net_linked(s->c->rpc, kap_str(m->id));
+        s->alive += strcmp(kap_cluster_get_member_status(s->c, m), "alive") == 0;
+        s->linked += kap_rpc_net_is_linked(s->c->rpc, kap_str(m->id));
     }
     while ((seen = kap_swim_next(kap_gossip_core(s->c->gossip), &i)))
         s->observers += seen->role == KAP_SWIM_OBSERVER;
@@ -253,7 +253,7 @@ void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w)
         enum kap_stat_type type;
         const char *name;
         uint64_t value;
-    } figures[] = {
+    } metrics[] = {
         { KAP_STAT_GAUGE, "members", s.members },
         { KAP_STAT_GAUGE, "members_alive", s.alive },
         { KAP_STAT_GAUGE, "members_linked", s.linked },
@@ -294,7 +294,7 @@ void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w)
         { KAP_STAT_COUNTER, "failures", s.swim.failures },
     };
     kap_stat_begin(w, "kapacitor_cluster", NULL);
-    for (size_t i = 0; i < KAP_COUNT(figures); i++)
-        kap_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
+    for (size_t i = 0; i < KAP_COUNT(metrics); i++)
+        kap_stat(w, metrics[i].type, metrics[i].name, (int64_t)metrics[i].value);
     kap_stat_end(w);
 }

@@ -43,7 +43,7 @@ size_t kap_cluster_list_task_members(struct kap_cluster *c, struct kap_str task,
 /* How this member finds the others: members of the object that is open. */
 void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j);
 struct kap_cluster_check {
-    bool may_pass;           /* one of the problems may occur for a moment without a fault */
+    bool may_be_transient;   /* one of the problems may occur for a moment without a fault */
     int64_t clock_spread_ns; /* the clocks of two members differ by so much at most */
 };
 /* Raises the problems (base/problems.h) of members and of joining. A periodic check rarely calls the observers. */

@@ -11,7 +11,7 @@ static void catalog_send(void *ctx, struct kap_str member, struct kap_str bytes)
     kap_rpc_net_send(c->rpc, member, KAP_RPC_CATALOG, bytes);
 }
 
-struct stored {
+struct store_result {
     struct kap_cluster *c;
     uint64_t token;
     bool ok;
@@ -19,9 +19,9 @@ struct stored {
 
 static void stored_on_loop(void *arg)
 {
-    struct stored *s = arg;
-    kap_catalog_stored(s->c->catalog, s->token, s->ok);
-    kap_cluster_touch(s->c);
+    struct store_result *s = arg;
+    kap_catalog_store_done(s->c->catalog, s->token, s->ok);
+    kap_cluster_schedule_update(s->c);
     kap_free(s);
 }
 
@@ -31,26 +31,26 @@ static void on_stored(void *ctx, uint64_t token, enum kap_status status, const s
     struct kap_cluster *c = ctx;
     if (status != KAP_OK)
         kap_log(KAP_LOG_ERROR, "store", "a definition could not be stored", kap_kv_s("err", err->msg));
-    struct stored *s = KAP_NEW(struct stored);
-    *s = (struct stored){ c, token, status == KAP_OK };
+    struct store_result *s = KAP_NEW(struct store_result);
+    *s = (struct store_result){ c, token, status == KAP_OK };
     kap_loop_post(c->opts.loop, stored_on_loop, s);
 }
 
-static struct kap_catalog_row row_of(const struct kap_catalog_entry *e)
+static struct kap_catalog_row entry_to_row(const struct kap_catalog_entry *e)
 {
     return (struct kap_catalog_row){ .kind = (int)e->kind,
                                      .id = e->id,
                                      .blob = e->blob,
                                      .origin = e->origin,
                                      .deleted = e->deleted,
-                                     .foreign = e->foreign,
+                                     .foreign = e->is_foreign,
                                      .stamp = e->stamp };
 }
 
 static void catalog_store(void *ctx, const struct kap_catalog_entry *e, uint64_t token)
 {
     struct kap_cluster *c = ctx;
-    const struct kap_catalog_row row = row_of(e);
+    const struct kap_catalog_row row = entry_to_row(e);
     kap_catalog_db_put(c->db, &row, on_stored, c, token);
 }
 
@@ -70,15 +70,15 @@ static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool l
 {
     struct kap_cluster *c = ctx;
     if (e->kind == KAP_CATALOG_MEMBER)
-        kap_members_changed(c->members, e);
+        kap_members_handle_change(c->members, e);
     else if (e->kind == KAP_CATALOG_KEYRING)
         c->list_dirty = true;
     else
         c->io.definition_changed(c->io.ctx, e, local);
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
-static bool is_enabled(struct kap_str task)
+static bool is_task_enabled(struct kap_str task)
 {
     json_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
     const char *status = json_string_value(json_object_get(json, "status"));
@@ -88,25 +88,27 @@ static bool is_enabled(struct kap_str task)
 }
 
 /* Tasks continue on a member that is added: the adding member may be one that was removed, whose tasks are disabled. */
-static bool catalog_keeps(void *ctx, const struct kap_catalog_entry *mine, const struct kap_catalog_entry *theirs)
+static bool should_keep_own_task(void *ctx, const struct kap_catalog_entry *mine,
+                                 const struct kap_catalog_entry *theirs)
 {
     (void)ctx;
-    return mine->kind == KAP_CATALOG_TASK && is_enabled(mine->blob) && !(is_enabled(theirs->blob) && !theirs->deleted);
+    return mine->kind == KAP_CATALOG_TASK && is_task_enabled(mine->blob) &&
+           !(is_task_enabled(theirs->blob) && !theirs->deleted);
 }
 
 static bool catalog_is_removing(void *ctx, enum kap_catalog_kind kind)
 {
-    return kind == KAP_CATALOG_TASK && kap_cluster_ends_tasks(ctx);
+    return kind == KAP_CATALOG_TASK && kap_cluster_is_disabling_tasks(ctx);
 }
 
 static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
 {
     struct kap_cluster *c = ctx;
-    if (c->durable)
-        c->durable(c->durable_ctx, token, status);
+    if (c->on_durable)
+        c->on_durable(c->on_durable_ctx, token, status);
 }
 
-static void catalog_notice(void *ctx, const struct kap_catalog_notice *n)
+static void log_catalog_notice(void *ctx, const struct kap_catalog_notice *n)
 {
     struct kap_cluster *c = ctx;
     switch (n->kind) {
@@ -115,18 +117,18 @@ static void catalog_notice(void *ctx, const struct kap_catalog_notice *n)
                 kap_kv_n("member", n->member), kap_kv_s("detail", n->text));
         break;
     case KAP_CATALOG_CONFLICT: {
-        const struct kap_catalog_row row = row_of(n->loser);
-        if (kap_cluster_says_the_same(n->loser, n->winner))
+        const struct kap_catalog_row row = entry_to_row(n->loser);
+        if (kap_cluster_is_same_definition(n->loser, n->winner))
             break;
-        kap_catalog_db_backup(c->db, &row, kap_clock_wall(c->opts.clock));
+        kap_catalog_db_keep_replaced(c->db, &row, kap_clock_wall(c->opts.clock));
         kap_log(KAP_LOG_WARN, "cluster", "a definition was replaced by another member's, a copy is kept",
                 kap_kv_s("kind", kap_catalog_kind_name(n->loser->kind)), kap_kv_n("id", n->loser->id),
                 kap_kv_n("winner", n->winner->origin));
         break;
     }
     case KAP_CATALOG_DISCARDED: {
-        const struct kap_catalog_row row = row_of(n->loser);
-        kap_catalog_db_backup(c->db, &row, kap_clock_wall(c->opts.clock));
+        const struct kap_catalog_row row = entry_to_row(n->loser);
+        kap_catalog_db_keep_replaced(c->db, &row, kap_clock_wall(c->opts.clock));
         kap_log(KAP_LOG_WARN, "cluster", "a definition was deleted while this member was away, a copy is kept",
                 kap_kv_s("kind", kap_catalog_kind_name(n->loser->kind)), kap_kv_n("id", n->loser->id));
         break;
@@ -157,7 +159,7 @@ static void load_row(void *ctx, const struct kap_catalog_row *row)
                                          .id = row->id,
                                          .blob = row->blob,
                                          .deleted = row->deleted,
-                                         .foreign = row->foreign,
+                                         .is_foreign = row->foreign,
                                          .stamp = row->stamp,
                                          .origin = row->origin };
     kap_catalog_load(c->catalog, &e);
@@ -169,7 +171,7 @@ enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error
     const struct kap_catalog_config config = { .self = kap_str(c->opts.identity->server_id),
                                                .clock = c->opts.clock,
                                                .full_sync_ns = alert->full_sync_interval_ns,
-                                               .keeps = catalog_keeps,
+                                               .should_keep_own = should_keep_own_task,
                                                .is_removing = catalog_is_removing };
     const struct kap_catalog_io io = { .send = catalog_send,
                                        .store = catalog_store,
@@ -177,7 +179,7 @@ enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error
                                        .set_watermark = catalog_set_watermark,
                                        .changed = catalog_changed,
                                        .done = catalog_done,
-                                       .notice = catalog_notice,
+                                       .notice = log_catalog_notice,
                                        .ctx = c };
     KAP_TRY(kap_catalog_db_open(c->opts.data_dir, &c->db, err));
     c->catalog = kap_catalog_new(&config, &io);

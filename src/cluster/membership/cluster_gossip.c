@@ -11,12 +11,12 @@
 
 /* --- gossip --- */
 
-static enum kap_swim_role gossip_admit(void *ctx, struct kap_str name, const struct kap_wire_tag *tags, size_t n)
+static enum kap_swim_role choose_gossip_role(void *ctx, struct kap_str name, const struct kap_wire_tag *tags, size_t n)
 {
     struct kap_cluster *c = ctx;
     if (kap_members_find(c->members, name))
         return KAP_SWIM_MEMBER;
-    return kap_catalog_was_dropped(c->catalog, KAP_CATALOG_MEMBER, name) ? KAP_SWIM_REFUSED : KAP_SWIM_OBSERVER;
+    return kap_catalog_has_tombstone(c->catalog, KAP_CATALOG_MEMBER, name) ? KAP_SWIM_REFUSED : KAP_SWIM_OBSERVER;
 }
 
 static const char *const gossip_texts[] = {
@@ -34,7 +34,7 @@ static const char *const gossip_texts[] = {
 };
 
 /* after the last message of another process with our identity, that process has ended */
-#define CONTEST_NS (3 * KAP_S)
+#define ID_CONFLICT_NS (3 * KAP_S)
 
 /* Refused datagrams and claims of a name may be many; an address is named once a minute. */
 static bool may_log_refusal(struct kap_cluster *c, const struct kap_swim_event *ev)
@@ -45,19 +45,19 @@ static bool may_log_refusal(struct kap_cluster *c, const struct kap_swim_event *
     return kap_cluster_may_log(c, ev->text, kap_str(kap_swim_addr_text(&host, addr)));
 }
 
-static void gossip_event(void *ctx, const struct kap_swim_event *ev)
+static void on_gossip_event(void *ctx, const struct kap_swim_event *ev)
 {
     struct kap_cluster *c = ctx;
     char addr[KAP_SWIM_ADDR_TEXT];
     if (ev->kind == KAP_SWIM_EV_REFUSED && !may_log_refusal(c, ev))
         return;
-    if (ev->kind == KAP_SWIM_EV_OUSTED) {
+    if (ev->kind == KAP_SWIM_EV_NAME_LOST) {
         c->io.replaced(c->io.ctx, kap_swim_addr_text(&ev->addr, addr));
         return;
     }
     if (ev->kind == KAP_SWIM_EV_CONFLICT) {
-        c->relist_at_ns = kap_clock_mono(c->opts.clock) + CONTEST_NS;
-        kap_cluster_touch(c);
+        c->check_entry_at_ns = kap_clock_mono(c->opts.clock) + ID_CONFLICT_NS;
+        kap_cluster_schedule_update(c);
         if (!may_log_refusal(c, ev))
             return;
     }
@@ -67,36 +67,36 @@ static void gossip_event(void *ctx, const struct kap_swim_event *ev)
                 kap_kv_s("addr", kap_swim_addr_text(&ev->addr, addr)), kap_kv_s("detail", ev->text));
     if (ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_UPDATED)
         kap_cluster_hint_address(c, ev->member);
-    if ((ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_RECOVERED) && !c->closed)
-        kap_rpc_net_nudge(c->rpc, kap_str(ev->member->name));
-    c->life_dirty = true;
-    if (ev->kind == KAP_SWIM_EV_LEAVE_DONE && c->left) {
-        void (*left)(void *) = c->left;
-        c->left = NULL;
-        kap_loop_post(c->opts.loop, left, c->left_ctx);
+    if ((ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_RECOVERED) && !c->is_closed)
+        kap_rpc_net_redial(c->rpc, kap_str(ev->member->name));
+    c->liveness_dirty = true;
+    if (ev->kind == KAP_SWIM_EV_LEAVE_DONE && c->on_left) {
+        void (*on_left)(void *) = c->on_left;
+        c->on_left = NULL;
+        kap_loop_post(c->opts.loop, on_left, c->on_left_ctx);
     }
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
 /* --- keys --- */
 
-static bool has_ring(struct kap_cluster *c, const struct kap_seal *seal, const struct kap_keyring *ring)
+static bool uses_ring(struct kap_cluster *c, const struct kap_seal *seal, const struct kap_keyring *ring)
 {
     return seal->n_keys == ring->n && memcmp(seal->keys, ring->keys, ring->n * sizeof ring->keys[0]) == 0;
 }
 
 /* False: there is nothing to seal with yet. */
-static bool follow_ring(struct kap_cluster *c)
+static bool apply_keyring(struct kap_cluster *c)
 {
     struct kap_keyring ring;
-    struct kap_seal *seal = kap_gossip_seal(c->gossip);
-    if (!c->own_ring)
+    struct kap_seal *seal = kap_gossip_get_seal(c->gossip);
+    if (!c->manages_keyring)
         return true; /* the configured one, permanently */
     if (!kap_keyring_get(c->catalog, &ring)) {
         kap_seal_set_keys(seal, NULL, 0);
         return false;
     }
-    if (has_ring(c, seal, &ring))
+    if (uses_ring(c, seal, &ring))
         return true;
     kap_log(KAP_LOG_INFO, "cluster", "gossip keys changed", kap_kv_s("stage", kap_keyring_stage_name(ring.stage)),
             kap_kv_i("keys", (int64_t)ring.n));
@@ -105,19 +105,19 @@ static bool follow_ring(struct kap_cluster *c)
 }
 
 /* A member alone neither gossips nor accepts gossip. */
-void kap_cluster_follow_gossip(struct kap_cluster *c)
+void kap_cluster_update_gossip(struct kap_cluster *c)
 {
-    const bool wanted = kap_members_initialized(c->members);
-    const bool on = kap_swim_enabled(kap_gossip_core(c->gossip));
+    const bool is_wanted = kap_members_is_initialized(c->members);
+    const bool is_enabled = kap_swim_is_enabled(kap_gossip_core(c->gossip));
     struct kap_error err;
-    if (wanted && c->own_ring && kap_keyring_blob(c->catalog).n == 0)
+    if (is_wanted && c->manages_keyring && kap_keyring_blob(c->catalog).n == 0)
         kap_keyring_rotate(c->catalog, true, NULL); /* of a cluster that had other keys until now */
-    const bool keys = follow_ring(c);
-    if (wanted && keys && kap_gossip_enable(c->gossip, kap_members_cluster_id(c->members), &err) != KAP_OK)
+    const bool has_keys = apply_keyring(c);
+    if (is_wanted && has_keys && kap_gossip_enable(c->gossip, kap_members_cluster_id(c->members), &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "cluster", "gossip could not be started", kap_kv_s("err", err.msg));
-    if ((!wanted || !keys) && on)
+    if ((!is_wanted || !has_keys) && is_enabled)
         kap_gossip_disable(c->gossip);
-    if (wanted && on)
+    if (is_wanted && is_enabled)
         kap_gossip_recheck(c->gossip);
 }
 
@@ -129,18 +129,18 @@ static bool count_member(void *ctx, const struct kap_catalog_entry *e)
     return true;
 }
 
-bool kap_cluster_any_port_will_do(struct kap_cluster *c, const char *section, const struct kap_error *err)
+bool kap_cluster_may_use_any_port(struct kap_cluster *c, const char *section, const struct kap_error *err)
 {
     size_t members = 0;
     kap_catalog_each(c->catalog, KAP_CATALOG_MEMBER, count_member, &members);
-    if (kap_config_given(c->opts.config, section) || members > 1)
+    if (kap_config_is_given(c->opts.config, section) || members > 1)
         return false;
     kap_log(KAP_LOG_WARN, "cluster", "the default port is taken, using any free one: set bind-address to choose",
             kap_kv_s("section", section), kap_kv_s("err", err->msg));
     return true;
 }
 
-struct kap_str kap_cluster_free_port(struct kap_arena *arena)
+struct kap_str kap_cluster_find_free_port(struct kap_arena *arena)
 {
     struct sockaddr_in addr = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_ANY) };
     socklen_t n = sizeof addr;
@@ -167,7 +167,7 @@ static enum kap_status read_key(struct kap_str text, struct kap_seal *seal, stru
 static enum kap_status read_keys(struct kap_cluster *c, struct kap_seal *seal, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
-    c->own_ring = !cluster->gossip_plain_text && cluster->gossip_keys.n == 0;
+    c->manages_keyring = !cluster->gossip_plain_text && cluster->gossip_keys.n == 0;
     if (cluster->gossip_plain_text)
         kap_log(KAP_LOG_WARN, "cluster", "gossip is not encrypted: [cluster] gossip-plain-text is set");
     for (size_t i = 0; i < cluster->gossip_keys.n; i++)
@@ -186,19 +186,20 @@ size_t kap_cluster_gossip_tags(const struct kap_cluster *c, struct kap_wire_tag 
 enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
-    kap_config_advertise(cluster->advertise_address, cluster->bind_address, c->opts.hostname, &c->gossip_address);
+    kap_config_advertised_address(cluster->advertise_address, cluster->bind_address, c->opts.hostname,
+                                  &c->gossip_address);
     struct kap_wire_tag tags[3];
     struct kap_gossip_config config = { .bind = cluster->bind_address.p,
                                         .advertise = c->gossip_address.p,
-                                        .advertise_fixed = cluster->advertise_address.n > 0,
+                                        .is_advertise_fixed = cluster->advertise_address.n > 0,
                                         .clock = c->opts.clock,
-                                        .event = gossip_event,
-                                        .admit = gossip_admit,
+                                        .event = on_gossip_event,
+                                        .admit = choose_gossip_role,
                                         .ctx = c };
-    KAP_AUTO_FREE char *who = kap_asprintf(
+    KAP_AUTO_FREE char *health_json = kap_asprintf(
         "{\"name\": \"kapacitor\", \"port\": \"gossip\", \"rpc-port\": %d, \"member-id\": \"%s\"}",
         kap_rpc_net_port(c->rpc), c->opts.identity->server_id);
-    config.who = who;
+    config.http_response = health_json;
     kap_swim_config_init(&config.swim);
     KAP_TRY(read_keys(c, &config.swim.seal, err));
     c->task_redundancy = (size_t)KAP_MAX(cluster->task_redundancy, 0);
@@ -214,10 +215,10 @@ enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error 
         config.swim.gossip_nodes = (unsigned)cluster->gossip_members;
     enum kap_status status = kap_gossip_start(kap_loop_uv(c->opts.loop), &config, &c->gossip, err);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    if (status != KAP_OK && kap_cluster_any_port_will_do(c, "cluster", err)) {
-        const struct kap_str bind_address = kap_cluster_free_port(arena);
+    if (status != KAP_OK && kap_cluster_may_use_any_port(c, "cluster", err)) {
+        const struct kap_str bind_address = kap_cluster_find_free_port(arena);
         kap_buf_reset(&c->gossip_address);
-        kap_config_advertise((struct kap_str){ 0 }, bind_address, c->opts.hostname, &c->gossip_address);
+        kap_config_advertised_address((struct kap_str){ 0 }, bind_address, c->opts.hostname, &c->gossip_address);
         config.bind = bind_address.p;
         config.advertise = c->gossip_address.p;
         status = kap_gossip_start(kap_loop_uv(c->opts.loop), &config, &c->gossip, err);

@@ -8,24 +8,25 @@
 
 #include <jansson.h>
 
-#define LOOK_NS (2 * KAP_S)              /* for all addresses of gossip-join together */
-#define LOOK_AGAIN_NS (30 * KAP_S)       /* at one of them */
-#define LOOK_RARELY_NS (10 * KAP_MINUTE) /* the same when no operator asks, as an agent of Serf logs each request */
+#define CHECK_TIMEOUT_NS (2 * KAP_S) /* for all addresses of gossip-join together */
+#define RECHECK_NS (30 * KAP_S)      /* at one of them */
+#define PERIODIC_RECHECK_NS \
+    (10 * KAP_MINUTE) /* the same when no operator asks, as an agent of Serf logs each request */
 
 /* ---- what definitions say ---- */
 
 /* Without what differs between two servers that were given the same definition: its times and earlier versions. */
-static uint64_t hash_of(const struct kap_catalog_entry *e, bool with_status)
+static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_status)
 {
-    static const char *const others[] = { "created",   "modified", "last-enabled", "run",
-                                          "reloading", "spread",   "versions",     "file" };
+    static const char *const ignored_fields[] = { "created",   "modified", "last-enabled", "run",
+                                                  "reloading", "spread",   "versions",     "file" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
         return 0; /* tokens and sessions, under random names */
     json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
     if (!json)
         return kap_str_hash(e->blob) | 1;
-    for (size_t i = 0; i < KAP_COUNT(others) && json_is_object(json); i++)
-        json_object_del(json, others[i]);
+    for (size_t i = 0; i < KAP_COUNT(ignored_fields) && json_is_object(json); i++)
+        json_object_del(json, ignored_fields[i]);
     if (!with_status)
         json_object_del(json, "status");
     char *text = json_dumps(json, JSON_SORT_KEYS | JSON_COMPACT | JSON_ENCODE_ANY);
@@ -36,15 +37,15 @@ static uint64_t hash_of(const struct kap_catalog_entry *e, bool with_status)
 }
 
 /* A task that runs on one of them runs when they have joined. */
-static uint64_t contents(void *ctx, const struct kap_catalog_entry *e)
+static uint64_t hash_for_join(void *ctx, const struct kap_catalog_entry *e)
 {
     (void)ctx;
-    return hash_of(e, false);
+    return hash_definition(e, false);
 }
 
-bool kap_cluster_says_the_same(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b)
+bool kap_cluster_is_same_definition(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b)
 {
-    return a->deleted == b->deleted && hash_of(a, true) == hash_of(b, true);
+    return a->deleted == b->deleted && hash_definition(a, true) == hash_definition(b, true);
 }
 
 /* ---- joining ---- */
@@ -53,12 +54,13 @@ bool kap_cluster_is_gone(void *cluster, const char *member)
 {
     struct kap_cluster *c = cluster;
     const struct kap_member_info *m = kap_members_find(c->members, kap_str(member));
-    if (!m || kap_rpc_net_linked(c->rpc, kap_str(member)))
+    if (!m || kap_rpc_net_is_linked(c->rpc, kap_str(member)))
         return false;
-    return kap_life_is_gone(kap_cluster_life_of(c, member).life, kap_clock_mono(c->opts.clock) < c->silent_at_ns);
+    return kap_life_is_gone(kap_cluster_get_liveness(c, member).life,
+                            kap_clock_mono(c->opts.clock) < c->grace_until_ns);
 }
 
-static void event(void *ctx, const char *text, struct kap_str member)
+static void log_join_event(void *ctx, const char *text, struct kap_str member)
 {
     if (kap_cluster_may_log(ctx, text, member))
         kap_log(KAP_LOG_INFO, "cluster", text, kap_kv_n("member", member));
@@ -72,72 +74,74 @@ void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_conf
                                               .secret = cluster->shared_secret,
                                               .has_ca = c->tls && kap_tls_key(c->tls).n == 0 };
     io->is_gone = kap_cluster_is_gone;
-    io->event = event;
-    io->contents = contents;
+    io->event = log_join_event;
+    io->hash_contents = hash_for_join;
 }
 
 /* ---- observers that are none ---- */
 
-struct seen {
+struct member_query {
     struct kap_cluster *c;
     struct kap_str id;
-    bool belongs;
+    bool is_member;
 };
 
 static void find_on_loop(void *arg)
 {
-    struct seen *s = arg;
-    s->belongs = kap_members_find(s->c->members, s->id) != NULL;
+    struct member_query *s = arg;
+    s->is_member = kap_members_find(s->c->members, s->id) != NULL;
 }
 
 /* The ports of a member say by HTTP what they are; a serf agent does not. Empty: no Kapacitor answers. */
-static void look_at(struct kap_str address, struct kap_cluster_observed *o)
+static void check_address(struct kap_str address, struct kap_observer_check *o)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_http_request rq = { .method = "GET",
                                          .url = kap_str(
                                              kap_arena_printf(arena, "http://%.*s/health", KAP_STR_ARG(address))),
-                                         .timeout_ns = LOOK_NS / 2 };
+                                         .timeout_ns = CHECK_TIMEOUT_NS / 2 };
     struct kap_http_reply reply;
     kap_http_client_request(&rq, &reply, arena);
-    json_t *who = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
-    const char *name = json_string_value(json_object_get(who, "name"));
-    const char *id = json_string_value(json_object_get(who, "member-id"));
-    const bool is_ours = name && strcmp(name, "kapacitor") == 0 && id && kap_uuid_valid(kap_str(id));
-    o->rpc_port = is_ours ? (int)json_integer_value(json_object_get(who, "rpc-port")) : 0;
-    snprintf(o->id, sizeof o->id, "%s", is_ours ? id : "");
-    json_decref(who);
+    json_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    const char *name = json_string_value(json_object_get(health, "name"));
+    const char *id = json_string_value(json_object_get(health, "member-id"));
+    const bool is_kapacitor = name && strcmp(name, "kapacitor") == 0 && id && kap_uuid_valid(kap_str(id));
+    o->rpc_port = is_kapacitor ? (int)json_integer_value(json_object_get(health, "rpc-port")) : 0;
+    snprintf(o->id, sizeof o->id, "%s", is_kapacitor ? id : "");
+    json_decref(health);
 }
 
-static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, struct kap_str address, int64_t again_ns)
+static struct kap_observer_check get_check_result(struct kap_cluster *c, size_t i, struct kap_str address,
+                                                  int64_t max_age_ns)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     kap_lock(&c->lock);
-    struct kap_cluster_observed o = c->observed[i];
+    struct kap_observer_check o = c->observer_checks[i];
     kap_unlock(&c->lock);
-    if (o.at_ns && now_ns - o.at_ns < again_ns)
+    if (o.at_ns && now_ns - o.at_ns < max_age_ns)
         return o;
-    look_at(address, &o);
+    check_address(address, &o);
     o.at_ns = now_ns;
     kap_lock(&c->lock);
-    c->observed[i] = o;
+    c->observer_checks[i] = o;
     kap_unlock(&c->lock);
     return o;
 }
 
-void kap_cluster_observer_problems(struct kap_cluster *c, bool is_periodic,
-                                   void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx)
+void kap_cluster_check_observers(struct kap_cluster *c, bool is_periodic,
+                                 void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx)
 {
     const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
-    const int64_t end_ns = kap_clock_mono(c->opts.clock) + LOOK_NS;
-    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS; i++) {
+    const int64_t end_ns = kap_clock_mono(c->opts.clock) + CHECK_TIMEOUT_NS;
+    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS_MAX; i++) {
         const struct kap_str address = config->gossip_join.v[i];
         const struct kap_address parts = kap_address_split(address);
         if (!parts.has_port || kap_clock_mono(c->opts.clock) > end_ns)
             continue;
-        const struct kap_cluster_observed o = observed(c, i, address, is_periodic ? LOOK_RARELY_NS : LOOK_AGAIN_NS);
-        struct seen s = { .c = c, .id = kap_str(o.id) };
-        if (!o.id[0] || !kap_loop_call(c->opts.loop, find_on_loop, &s) || s.belongs)
+        const struct kap_observer_check o = get_check_result(c, i, address,
+                                                             is_periodic ? PERIODIC_RECHECK_NS : RECHECK_NS);
+        struct member_query s = { .c = c, .id = kap_str(o.id) };
+        if (!o.id[0] || !kap_loop_call(c->opts.loop, find_on_loop, &s) || s.is_member)
             continue;
         KAP_AUTO_FREE char *text = kap_asprintf(
             "%.*s is in [cluster] gossip-join, but is a Kapacitor server and no member of this cluster: both send "

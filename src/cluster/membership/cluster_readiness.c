@@ -11,67 +11,68 @@
 /* A member that has the definitions of one other member waits this long for those of all. */
 #define ALL_AGREE_NS (10 * KAP_S)
 
-#define JOINS "this server joins its cluster"
-#define AWAITS "this server has not received the definitions of its cluster yet"
-#define INCOMPLETE \
+#define WHY_JOINING "this server joins its cluster"
+#define WHY_NO_DEFINITIONS "this server has not received the definitions of its cluster yet"
+#define WHY_INCOMPLETE \
     "this member has lost definitions with its catalog.db, and waits for them from the other members; if none of " \
     "them will return, remove them ('kapacitor-ctl member remove') or restore a backup"
-#define LOST_IDENTITY \
+#define WHY_LOST_IDENTITY \
     "this member has lost its member.key or its ID, so the other members refuse it: put the file back, or remove " \
     "this member there and add it again ('kapacitor-ctl member remove', 'member add')"
 
 bool kap_cluster_has_definitions(const struct kap_cluster *c)
 {
-    return !kap_outline_is_empty(c->catalog, &(struct kap_outline_form){ 0 });
+    return !kap_outline_is_empty(c->catalog, &(struct kap_outline_hasher){ 0 });
 }
 
 /* Two members that were added at the same time may agree with each other before either has the definitions. */
 static bool is_up_to_date(struct kap_cluster *c, int64_t now_ns)
 {
     const struct kap_str self = kap_str(kap_members_self(c->members));
-    bool all = true;
-    for (size_t i = 1; i < kap_members_count(c->members) && all; i++) {
+    bool all_agree = true;
+    for (size_t i = 1; i < kap_members_count(c->members) && all_agree; i++) {
         const char *id = kap_members_at(c->members, i)->id;
-        all = kap_catalog_is_at(c->catalog, KAP_CATALOG_MEMBER, self, kap_str(id)) || kap_cluster_is_gone(c, id);
+        all_agree = kap_catalog_is_durable_at(c->catalog, KAP_CATALOG_MEMBER, self, kap_str(id)) ||
+                    kap_cluster_is_gone(c, id);
     }
-    if (!kap_catalog_agrees(c->catalog))
-        return all && kap_cluster_has_definitions(c);
+    if (!kap_catalog_has_agreed_peer(c->catalog))
+        return all_agree && kap_cluster_has_definitions(c);
     if (c->all_agree_at_ns == INT64_MAX)
         c->all_agree_at_ns = now_ns + ALL_AGREE_NS;
-    return all || c->all_agree_at_ns <= now_ns;
+    return all_agree || c->all_agree_at_ns <= now_ns;
 }
 
-static void publish(struct kap_cluster *c, enum kap_cluster_readiness standing, const char *why)
+static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness readiness, const char *why)
 {
-    const bool is_same = standing == c->standing && strcmp(why, c->why_waiting) == 0;
+    const bool is_same = readiness == c->readiness && strcmp(why, c->why_waiting) == 0;
     if (is_same)
         return;
-    if (standing == KAP_CLUSTER_EXCLUDED && kap_cluster_may_log(c, why, KAP_STR("")))
+    if (readiness == KAP_CLUSTER_EXCLUDED && kap_cluster_may_log(c, why, KAP_STR("")))
         kap_log(KAP_LOG_WARN, "cluster", "this server is not ready, takes no data and runs no tasks",
                 kap_kv_s("why", why));
-    c->life_dirty = c->life_dirty || standing != c->standing;
+    c->liveness_dirty = c->liveness_dirty || readiness != c->readiness;
     kap_lock(&c->lock);
     snprintf(c->why_waiting, sizeof c->why_waiting, "%s", why);
-    c->standing = standing;
+    c->readiness = readiness;
     kap_unlock(&c->lock);
 }
 
-static void judge(struct kap_cluster *c, int64_t now_ns)
+static void evaluate_readiness(struct kap_cluster *c, int64_t now_ns)
 {
     const bool is_alone = kap_members_count(c->members) == 1;
-    const char *exclusion = kap_members_exclusion(c->members);
+    const char *exclusion = kap_members_get_exclusion(c->members);
     c->has_lost_identity = c->has_lost_identity && !is_alone;
-    c->joins = exclusion || kap_members_is_joining(c->members, now_ns);
+    c->is_joining = exclusion || kap_members_is_joining(c->members, now_ns);
     if (exclusion || c->has_lost_identity)
-        publish(c, KAP_CLUSTER_EXCLUDED, exclusion ? exclusion : LOST_IDENTITY);
-    else if (c->joins)
-        publish(c, KAP_CLUSTER_JOINS, JOINS);
-    else if (is_alone || c->standing == KAP_CLUSTER_WORKS || is_up_to_date(c, now_ns))
-        publish(c, KAP_CLUSTER_WORKS, "");
+        publish_readiness(c, KAP_CLUSTER_EXCLUDED, exclusion ? exclusion : WHY_LOST_IDENTITY);
+    else if (c->is_joining)
+        publish_readiness(c, KAP_CLUSTER_JOINS, WHY_JOINING);
+    else if (is_alone || c->readiness == KAP_CLUSTER_WORKS || is_up_to_date(c, now_ns))
+        publish_readiness(c, KAP_CLUSTER_WORKS, "");
     else if (c->is_incomplete)
-        publish(c, KAP_CLUSTER_INCOMPLETE, INCOMPLETE);
+        publish_readiness(c, KAP_CLUSTER_INCOMPLETE, WHY_INCOMPLETE);
     else
-        publish(c, KAP_CLUSTER_JOINS, AWAITS);
+        publish_readiness(c, KAP_CLUSTER_JOINS, WHY_NO_DEFINITIONS);
 }
 
 bool kap_cluster_has_join(const struct kap_cluster *c)
@@ -79,23 +80,23 @@ bool kap_cluster_has_join(const struct kap_cluster *c)
     return ((const struct kap_config_cluster *)kap_config_section(c->opts.config, "cluster"))->join.n > 0;
 }
 
-void kap_cluster_open_readiness(struct kap_cluster *c)
+void kap_cluster_init_readiness(struct kap_cluster *c)
 {
     c->all_agree_at_ns = INT64_MAX;
     if (c->is_incomplete || (kap_cluster_has_join(c) && kap_catalog_is_new(c->catalog)))
-        c->standing = KAP_CLUSTER_JOINS;
-    judge(c, kap_clock_mono(c->opts.clock));
-    c->was_working = c->standing == KAP_CLUSTER_WORKS;
+        c->readiness = KAP_CLUSTER_JOINS;
+    evaluate_readiness(c, kap_clock_mono(c->opts.clock));
+    c->was_working = c->readiness == KAP_CLUSTER_WORKS;
 }
 
-void kap_cluster_follow_readiness(struct kap_cluster *c)
+void kap_cluster_update_readiness(struct kap_cluster *c)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
-    const bool joined = c->joins;
+    const bool was_joining = c->is_joining;
     kap_members_tick(c->members, now_ns);
-    judge(c, now_ns);
-    c->life_dirty = c->life_dirty || joined != c->joins;
-    if (c->standing != KAP_CLUSTER_WORKS) {
+    evaluate_readiness(c, now_ns);
+    c->liveness_dirty = c->liveness_dirty || was_joining != c->is_joining;
+    if (c->readiness != KAP_CLUSTER_WORKS) {
         c->all_agree_at_ns = c->all_agree_at_ns <= now_ns ? INT64_MAX : c->all_agree_at_ns;
         c->was_working = false;
         return;
@@ -107,19 +108,19 @@ void kap_cluster_follow_readiness(struct kap_cluster *c)
     c->was_working = true;
 }
 
-void kap_cluster_was_added(struct kap_cluster *c)
+void kap_cluster_await_definitions(struct kap_cluster *c)
 {
     if (kap_cluster_has_join(c))
-        publish(c, KAP_CLUSTER_JOINS, AWAITS);
+        publish_readiness(c, KAP_CLUSTER_JOINS, WHY_NO_DEFINITIONS);
 }
 
 enum kap_cluster_readiness kap_cluster_readiness(struct kap_cluster *c, struct kap_buf *why)
 {
-    if (c->standing == KAP_CLUSTER_WORKS || !why)
-        return c->standing;
+    if (c->readiness == KAP_CLUSTER_WORKS || !why)
+        return c->readiness;
     kap_lock(&c->lock);
-    const enum kap_cluster_readiness standing = c->standing;
+    const enum kap_cluster_readiness readiness = c->readiness;
     kap_buf_adds(why, c->why_waiting);
     kap_unlock(&c->lock);
-    return standing;
+    return readiness;
 }

@@ -1,6 +1,6 @@
 /* A member that has lost its catalog, its key or its ID.
  *
- * The catalog lists the members, so the file `members` has a copy of that list. With it a member that has lost its
+ * The catalog lists the members, so the file `nmembers` has a copy of that list. With it a member that has lost its
  * catalog still reaches the others, and receives the definitions from them.
  *
  * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
@@ -25,23 +25,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPIED "server.id.copied" /* This file has an ID that the next start gives up. */
+#define COPIED_ID_FILE "server.id.copied" /* This file has an ID that the next start gives up. */
 enum { LIST_BYTES = 1 << 20 };
 
-static char *path_of(const char *data_dir, const char *name)
+static char *make_path(const char *data_dir, const char *name)
 {
     return kap_asprintf("%s/%s", data_dir, name);
 }
 
-static bool exists(const char *data_dir, const char *name)
+static bool file_exists(const char *data_dir, const char *name)
 {
-    KAP_AUTO_FREE char *path = path_of(data_dir, name);
+    KAP_AUTO_FREE char *path = make_path(data_dir, name);
     return access(path, F_OK) == 0;
 }
 
 /* ---- the copy of the list: a CatalogMessage, whose digest is the checksum of its entries ---- */
 
-static uint64_t sum_of(const Kap__Rpc__CatalogMessage *m)
+static uint64_t compute_checksum(const Kap__Rpc__CatalogMessage *m)
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     Kap__Rpc__CatalogMessage plain = *m;
@@ -50,14 +50,14 @@ static uint64_t sum_of(const Kap__Rpc__CatalogMessage *m)
     return kap_str_hash(kap_buf_str(&bytes)) | 1;
 }
 
-struct list {
+struct member_entries {
     Kap__Rpc__CatalogEntry entries[KAP_MEMBERS_MAX], *refs[KAP_MEMBERS_MAX];
     size_t n;
 };
 
 static bool add_entry(void *ctx, const struct kap_catalog_entry *e)
 {
-    struct list *l = ctx;
+    struct member_entries *l = ctx;
     Kap__Rpc__CatalogEntry *to = l->refs[l->n] = &l->entries[l->n];
     *to = (Kap__Rpc__CatalogEntry)KAP__RPC__CATALOG_ENTRY__INIT;
     to->id = kap_pb(e->id);
@@ -67,10 +67,10 @@ static bool add_entry(void *ctx, const struct kap_catalog_entry *e)
     return ++l->n < KAP_MEMBERS_MAX;
 }
 
-void kap_cluster_copy_list(struct kap_cluster *c)
+void kap_cluster_save_member_list(struct kap_cluster *c)
 {
-    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "members");
-    KAP_AUTO_FREE struct list *l = KAP_NEW(struct list);
+    KAP_AUTO_FREE char *path = make_path(c->opts.data_dir, "members");
+    KAP_AUTO_FREE struct member_entries *l = KAP_NEW(struct member_entries);
     KAP_AUTO_BUF struct kap_buf bytes = { 0 }, stored = { 0 };
     Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
     if (kap_members_count(c->members) == 1) {
@@ -80,7 +80,7 @@ void kap_cluster_copy_list(struct kap_cluster *c)
     kap_catalog_each(c->catalog, KAP_CATALOG_MEMBER, add_entry, l);
     m.entries = l->refs;
     m.n_entries = l->n;
-    m.digest = sum_of(&m);
+    m.digest = compute_checksum(&m);
     kap_rpc_pack(&bytes, &m.base);
     if (kap_data_read_file(path, LIST_BYTES, &stored, NULL) == KAP_OK &&
         kap_str_eq(kap_buf_str(&stored), kap_buf_str(&bytes)))
@@ -89,14 +89,14 @@ void kap_cluster_copy_list(struct kap_cluster *c)
 }
 
 /* NULL: there is none. */
-static Kap__Rpc__CatalogMessage *read_list(const char *data_dir)
+static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
 {
-    KAP_AUTO_FREE char *path = path_of(data_dir, "members");
+    KAP_AUTO_FREE char *path = make_path(data_dir, "members");
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     if (kap_data_read_file(path, LIST_BYTES, &bytes, NULL) == KAP_ENOTFOUND)
         return NULL;
     Kap__Rpc__CatalogMessage *m = kap__rpc__catalog_message__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
-    if (m && m->digest == sum_of(m))
+    if (m && m->digest == compute_checksum(m))
         return m;
     if (m)
         kap__rpc__catalog_message__free_unpacked(m, NULL);
@@ -106,25 +106,25 @@ static Kap__Rpc__CatalogMessage *read_list(const char *data_dir)
 
 /* ---- before the start ---- */
 
-struct found {
+struct catalog_scan {
     const char *self;
     struct kap_map *listed; /* IDs of members, also of removed ones */
-    size_t members;
+    size_t nmembers;
     bool is_incomplete;
-    kap_uuid last;
+    kap_uuid last_id;
     struct kap_buf key; /* that the list has of this member */
 };
 
 static void note_member(void *ctx, const struct kap_catalog_row *row)
 {
-    struct found *f = ctx;
+    struct catalog_scan *f = ctx;
     if (row->kind != KAP_CATALOG_MEMBER || !kap_uuid_valid(row->id))
         return;
     kap_map_put(f->listed, row->id, f);
     if (row->deleted)
         return;
-    f->members++;
-    memcpy(f->last, row->id.p, KAP_UUID_LEN);
+    f->nmembers++;
+    memcpy(f->last_id, row->id.p, KAP_UUID_LEN);
     Kap__Rpc__MemberInfo *own = kap_str_is(row->id, f->self)
                                     ? kap__rpc__member_info__unpack(NULL, row->blob.n, (const uint8_t *)row->blob.p)
                                     : NULL;
@@ -134,7 +134,7 @@ static void note_member(void *ctx, const struct kap_catalog_row *row)
     kap__rpc__member_info__free_unpacked(own, NULL);
 }
 
-static void restore_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct found *f)
+static void restore_member_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct catalog_scan *f)
 {
     for (size_t i = 0; copy && i < copy->n_entries; i++) {
         const Kap__Rpc__CatalogEntry *e = copy->entries[i];
@@ -150,21 +150,21 @@ static void restore_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessa
     }
 }
 
-static enum kap_status mend_list(const struct kap_cluster_options *opts, bool has_lost_rows, struct found *f,
-                                 struct kap_error *err)
+static enum kap_status repair_member_list(const struct kap_cluster_options *opts, bool has_lost_rows,
+                                          struct catalog_scan *f, struct kap_error *err)
 {
     struct kap_catalog_db *db;
     uint64_t watermark;
     KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
     enum kap_status st = kap_catalog_db_load(db, note_member, f, &watermark, err);
     f->is_incomplete = has_lost_rows || kap_catalog_db_is_incomplete(db);
-    Kap__Rpc__CatalogMessage *copy = read_list(opts->data_dir);
+    Kap__Rpc__CatalogMessage *copy = read_member_list(opts->data_dir);
     if (st == KAP_OK && has_lost_rows && !kap_is_shadow()) {
-        restore_list(db, copy, f);
+        restore_member_list(db, copy, f);
         kap_catalog_db_set_incomplete(db, true);
     }
-    if (st == KAP_OK && opts->identity->is_lost && f->members == 1 && strcmp(f->last, f->self) != 0)
-        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last)); /* its own entry, under the lost ID */
+    if (st == KAP_OK && opts->identity->is_lost && f->nmembers == 1 && strcmp(f->last_id, f->self) != 0)
+        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last_id)); /* its own entry, under the lost ID */
     if (copy)
         kap__rpc__catalog_message__free_unpacked(copy, NULL);
     kap_catalog_db_close(db);
@@ -172,31 +172,32 @@ static enum kap_status mend_list(const struct kap_cluster_options *opts, bool ha
 }
 
 /* A damaged key is reported and set aside, so that a new one is made. */
-static bool has_lost_key(const struct kap_cluster_options *opts, const struct found *f)
+static bool has_lost_key(const struct kap_cluster_options *opts, const struct catalog_scan *f)
 {
     const struct kap_config_rpc *rpc = kap_config_section(opts->config, "rpc");
-    KAP_AUTO_FREE char *path = path_of(opts->data_dir, "member.key");
+    KAP_AUTO_FREE char *path = make_path(opts->data_dir, "member.key");
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     if (rpc->plain_text || rpc->tls_ca.n)
         return false;
     const enum kap_status st = kap_tls_read_public_key(path, &key);
     if (st == KAP_EINVAL)
         kap_damage_move(path, "the server has a new key%s",
-                        f->members > 1 ? ", with which it must join its cluster again" : "");
+                        f->nmembers > 1 ? ", with which it must join its cluster again" : "");
     return st != KAP_EIO && f->key.n && !kap_str_eq(kap_buf_str(&key), kap_buf_str(&f->key));
 }
 
-static enum kap_status start_anew(const struct kap_cluster_options *opts, const char *why, struct kap_error *err)
+static enum kap_status start_with_new_identity(const struct kap_cluster_options *opts, const char *why,
+                                               struct kap_error *err)
 {
-    KAP_AUTO_FREE char *catalog = path_of(opts->data_dir, "catalog.db"), *former = kap_asprintf("%s.former", catalog);
-    KAP_AUTO_FREE char *list = path_of(opts->data_dir, "members");
+    KAP_AUTO_FREE char *catalog = make_path(opts->data_dir, "catalog.db"), *former = kap_asprintf("%s.former", catalog);
+    KAP_AUTO_FREE char *list = make_path(opts->data_dir, "members");
     kap_log(KAP_LOG_WARN, "cluster", "this server takes a new identity, and joins its cluster like an empty one",
             kap_kv_s("why", why), kap_kv_s("former_server_id", opts->identity->server_id));
     if (rename(catalog, former) != 0)
         return kap_fail(err, KAP_EIO, "cannot rename %s: %s", catalog, strerror(errno));
     (void)unlink(list);
     /* The others have its deliveries under the former ID, and would list them twice. It gets the history back from them. */
-    KAP_AUTO_FREE char *history = path_of(opts->data_dir, "history");
+    KAP_AUTO_FREE char *history = make_path(opts->data_dir, "history");
     KAP_AUTO_FREE char *former_history = kap_asprintf("%s.%s", history, opts->identity->server_id);
     (void)rename(history, former_history);
     return kap_identity_renew(opts->data_dir, NULL, opts->identity, err);
@@ -207,12 +208,12 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
     static const char *const consequence = "these were definitions, such as tasks, handlers and users. A member of a "
                                            "cluster takes them from the others; a "
                                            "single server needs a backup (kapacitord restore)";
-    KAP_AUTO_FREE char *path = path_of(data_dir, "catalog.db");
+    KAP_AUTO_FREE char *path = make_path(data_dir, "catalog.db");
     struct stat st;
     /* A first start that is interrupted may leave an empty file, and has not created alert.db yet. */
-    if (stat(path, &st) == 0 && (st.st_size > 0 || exists(data_dir, "alert.db")))
+    if (stat(path, &st) == 0 && (st.st_size > 0 || file_exists(data_dir, "alert.db")))
         return kap_catalog_db_repair(data_dir, consequence, ret_has_lost_rows, err);
-    *ret_has_lost_rows = exists(data_dir, "alert.db") && !exists(data_dir, "catalog.db.former");
+    *ret_has_lost_rows = file_exists(data_dir, "alert.db") && !file_exists(data_dir, "catalog.db.former");
     if (*ret_has_lost_rows)
         kap_damage_move(path, "it is missing, so all its rows are lost: %s", consequence);
     return KAP_OK;
@@ -221,7 +222,7 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
 bool kap_cluster_renew_identity(void *cluster, struct kap_str address)
 {
     struct kap_cluster *c = cluster;
-    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, COPIED);
+    KAP_AUTO_FREE char *path = make_path(c->opts.data_dir, COPIED_ID_FILE);
     if (kap_file_replace(path, kap_str(c->opts.identity->server_id), NULL) != KAP_OK)
         return false;
     kap_log(KAP_LOG_WARN, "cluster", "another server has the ID of this one, which starts again with a new identity",
@@ -233,10 +234,11 @@ bool kap_cluster_renew_identity(void *cluster, struct kap_str address)
 /* Definitions and states stay. The file is removed last, so an interrupted start repeats all steps. */
 static enum kap_status replace_copied_identity(const struct kap_cluster_options *opts, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(opts->data_dir, COPIED), *key = path_of(opts->data_dir, "member.key");
+    KAP_AUTO_FREE char *path = make_path(opts->data_dir, COPIED_ID_FILE),
+                       *key = make_path(opts->data_dir, "member.key");
     struct kap_catalog_db *db;
     kap_uuid copied;
-    if (kap_identity_read(opts->data_dir, COPIED, copied, NULL) != KAP_OK || !copied[0])
+    if (kap_identity_read(opts->data_dir, COPIED_ID_FILE, copied, NULL) != KAP_OK || !copied[0])
         return KAP_OK;
     KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
     kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(copied));
@@ -250,34 +252,35 @@ enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_l
 {
     const struct kap_config_cluster *config = kap_config_section(opts->config, "cluster");
     KAP_TRY(replace_copied_identity(opts, err));
-    struct found f = { .self = opts->identity->server_id, .listed = kap_map_new() };
-    const bool had_others = exists(opts->data_dir, "members");
-    const enum kap_status st = mend_list(opts, has_lost_rows, &f, err);
-    const bool is_unknown = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) && f.members > 1;
+    struct catalog_scan f = { .self = opts->identity->server_id, .listed = kap_map_new() };
+    const bool had_others = file_exists(opts->data_dir, "members");
+    const enum kap_status st = repair_member_list(opts, has_lost_rows, &f, err);
+    const bool has_lost_identity = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) &&
+                                   f.nmembers > 1;
     kap_map_free(f.listed);
     kap_buf_done(&f.key);
     if (st != KAP_OK || kap_is_shadow())
         return st;
-    if (config->join.n && is_unknown)
-        return start_anew(opts, "it has lost its member.key or its ID", err);
-    if (config->join.n && has_lost_rows && had_others && f.members <= 1)
-        return start_anew(opts, "it has lost its list of members", err);
-    if (f.is_incomplete && f.members <= 1)
+    if (config->join.n && has_lost_identity)
+        return start_with_new_identity(opts, "it has lost its member.key or its ID", err);
+    if (config->join.n && has_lost_rows && had_others && f.nmembers <= 1)
+        return start_with_new_identity(opts, "it has lost its list of members", err);
+    if (f.is_incomplete && f.nmembers <= 1)
         return kap_fail(
             err, KAP_ESTATE,
             "%s/catalog.db was damaged and may lack tasks, handlers or users, and there is no other member to ask: "
             "run 'kapacitord restore BACKUP', or 'kapacitord accept-loss' to continue without them",
             opts->data_dir);
-    opts->has_lost_identity = is_unknown;
+    opts->has_lost_identity = has_lost_identity;
     return KAP_OK;
 }
 
 enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(data_dir, "catalog.db");
+    KAP_AUTO_FREE char *path = make_path(data_dir, "catalog.db");
     struct kap_catalog_db *db = NULL;
     struct stat file;
-    if (exists(data_dir, "members"))
+    if (file_exists(data_dir, "members"))
         return kap_fail(err, KAP_ESTATE, "%s/members lists other members, from which this one takes lost definitions",
                         data_dir);
     /* Opening would hide from the next start that the file is missing, empty or a backup. */
@@ -308,7 +311,7 @@ static void note_former(void *ctx, const struct kap_catalog_row *row)
 
 enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "catalog.db.former");
+    KAP_AUTO_FREE char *path = make_path(c->opts.data_dir, "catalog.db.former");
     struct kap_catalog_db *db;
     uint64_t watermark;
     if (access(path, F_OK) != 0)
@@ -334,8 +337,8 @@ void kap_cluster_end_recovery(struct kap_cluster *c)
     c->is_incomplete = false;
     if (!c->former.arena)
         return;
-    KAP_AUTO_FREE char *former = path_of(c->opts.data_dir, "catalog.db.former");
-    KAP_AUTO_FREE char *kept = path_of(c->opts.data_dir, "catalog.db.before-join");
+    KAP_AUTO_FREE char *former = make_path(c->opts.data_dir, "catalog.db.former");
+    KAP_AUTO_FREE char *kept = make_path(c->opts.data_dir, "catalog.db.before-join");
     if (c->former.n && !kap_cluster_has_definitions(c)) {
         kap_log(KAP_LOG_INFO, "cluster", "no other server has definitions: this one uses its former ones");
         for (const struct kap_catalog_entry *e = c->former.entries; e < c->former.entries + c->former.n; e++)

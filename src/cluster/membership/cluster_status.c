@@ -13,20 +13,20 @@
 #include <stdio.h>
 
 /* Work on the loop that writes into what the waiting caller holds. */
-struct look {
+struct status_query {
     struct kap_cluster *c;
     struct kap_json *j;
     void (*observer)(void *ctx, const struct kap_listed_observer *o);
     void *ctx;
-    struct kap_cluster_check found;
-    struct kap_buf outside; /* the sentences about servers that have not joined */
+    struct kap_cluster_check result;
+    struct kap_buf outsiders; /* the sentences about servers that have not joined */
 };
 
 /* --- observers --- */
 
 static void observers_on_loop(void *arg)
 {
-    struct look *l = arg;
+    struct status_query *l = arg;
     const struct kap_swim_member *m;
     char addr[KAP_SWIM_ADDR_TEXT];
     size_t i = 0;
@@ -43,14 +43,14 @@ static void observers_on_loop(void *arg)
 void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, const struct kap_listed_observer *o),
                                void *ctx)
 {
-    struct look l = { .c = c, .observer = fn, .ctx = ctx };
+    struct status_query l = { .c = c, .observer = fn, .ctx = ctx };
     kap_loop_call(l.c->opts.loop, observers_on_loop, &l);
 }
 
 /* --- distribution of topics and tasks --- */
 
 /* Whose work others do already does not count, although it is not certain yet that it is dead. */
-static struct kap_placement who_works(struct kap_cluster *c)
+static struct kap_placement get_working_members(struct kap_cluster *c)
 {
     size_t n = 0;
     kap_lock(&c->lock);
@@ -58,7 +58,7 @@ static struct kap_placement who_works(struct kap_cluster *c)
     for (size_t i = 0; i < p.n; i++) {
         bool presumed = false;
         for (size_t k = 0; k < c->nothers; k++)
-            presumed = presumed || (c->others[k].presumed && strcmp(c->others[k].id, p.members[i]) == 0);
+            presumed = presumed || (c->others[k].is_presumed_dead && strcmp(c->others[k].id, p.members[i]) == 0);
         if (!presumed)
             memmove(p.members[n++], p.members[i], sizeof p.members[0]);
     }
@@ -67,7 +67,7 @@ static struct kap_placement who_works(struct kap_cluster *c)
     return p;
 }
 
-void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, size_t n)
+void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n)
 {
     kap_lock(&c->lock);
     c->nalert_members = KAP_MIN(n, (size_t)KAP_MEMBERS_MAX);
@@ -91,11 +91,11 @@ size_t kap_cluster_list_topic_members(struct kap_cluster *c, struct kap_str topi
 
 size_t kap_cluster_list_task_members(struct kap_cluster *c, struct kap_str task, kap_uuid *ret, size_t max)
 {
-    const struct kap_placement all = kap_cluster_placement(c), p = who_works(c);
+    const struct kap_placement all = kap_cluster_get_placement(c), p = get_working_members(c);
     uint32_t rank[KAP_MEMBERS_MAX] = { 0 };
     size_t n = 0;
     kap_placement_rank(&all, task, rank);
-    for (size_t i = 0; i < kap_placement_copies(&all) && n < max; i++)
+    for (size_t i = 0; i < kap_placement_count_replicas(&all) && n < max; i++)
         for (size_t k = 0; k < p.n; k++)
             if (strcmp(p.members[k], all.members[rank[i]]) == 0)
                 memcpy(ret[n++], p.members[k], sizeof ret[0]);
@@ -111,10 +111,10 @@ static const char *rpc_security(const struct kap_cluster *c)
 
 static const char *gossip_security(const struct kap_cluster *c)
 {
-    return c->own_ring ? "cluster" : kap_gossip_seal(c->gossip)->n_keys ? "configured" : "none";
+    return c->manages_keyring ? "cluster" : kap_gossip_get_seal(c->gossip)->n_keys ? "configured" : "none";
 }
 
-static void write_member(struct look *l, size_t i)
+static void write_member(struct status_query *l, size_t i)
 {
     struct kap_cluster *c = l->c;
     const struct kap_member_info *m = kap_members_at(c->members, i);
@@ -125,8 +125,8 @@ static void write_member(struct look *l, size_t i)
     kap_json_member_str(l->j, "id", kap_str(m->id));
     kap_json_member_str(l->j, "rpc-address", m->rpc_address);
     kap_json_member_str(l->j, "api-address", m->api_address);
-    kap_json_member_str(l->j, "status", kap_str(i == 0 ? "alive" : kap_cluster_status_of(c, m)));
-    kap_json_member_bool(l->j, "linked", i == 0 || kap_rpc_net_linked(c->rpc, kap_str(m->id)));
+    kap_json_member_str(l->j, "status", kap_str(i == 0 ? "alive" : kap_cluster_get_member_status(c, m)));
+    kap_json_member_bool(l->j, "linked", i == 0 || kap_rpc_net_is_linked(c->rpc, kap_str(m->id)));
     kap_json_member_u64(l->j, "definitions-behind", i == 0 ? 0 : kap_catalog_lag(c->catalog, kap_str(m->id)));
     kap_json_member_str(l->j, "version", kap_str(v.program));
     kap_json_member_u64(l->j, "protocol", v.max);
@@ -135,16 +135,17 @@ static void write_member(struct look *l, size_t i)
 
 static void status_on_loop(void *arg)
 {
-    struct look *l = arg;
+    struct status_query *l = arg;
     struct kap_cluster *c = l->c;
     const struct kap_catalog_stats catalog = kap_catalog_stats(c->catalog);
     struct kap_keyring ring = { .n = 0 };
-    kap_json_member_str(l->j, "state", kap_str(kap_members_initialized(c->members) ? "initialized" : "uninitialized"));
+    kap_json_member_str(l->j, "state",
+                        kap_str(kap_members_is_initialized(c->members) ? "initialized" : "uninitialized"));
     kap_json_member_str(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
     kap_json_member_str(l->j, "local-member-id", kap_str(kap_members_self(c->members)));
     kap_json_member_str(l->j, "rpc-security", kap_str(rpc_security(c)));
     kap_json_member_str(l->j, "gossip-security", kap_str(gossip_security(c)));
-    if (c->own_ring && kap_keyring_get(c->catalog, &ring))
+    if (c->manages_keyring && kap_keyring_get(c->catalog, &ring))
         kap_json_member_str(l->j, "gossip-key-stage", kap_str(kap_keyring_stage_name(ring.stage)));
     kap_json_member_u64(l->j, "gossip-health", kap_swim_stats(kap_gossip_core(c->gossip)).health);
     kap_json_member_u64(l->j, "definitions", catalog.entries);
@@ -152,7 +153,7 @@ static void status_on_loop(void *arg)
     kap_json_key(l->j, "members");
     kap_json_array(l->j);
     size_t order[KAP_MEMBERS_MAX];
-    kap_members_order(c->members, order);
+    kap_members_get_order(c->members, order);
     for (size_t i = 0; i < kap_members_count(c->members); i++)
         write_member(l, order[i]);
     kap_json_array_end(l->j);
@@ -160,19 +161,19 @@ static void status_on_loop(void *arg)
 
 void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j)
 {
-    struct look l = { .c = c, .j = j };
+    struct status_query l = { .c = c, .j = j };
     kap_loop_call(l.c->opts.loop, status_on_loop, &l);
 }
 
 /* --- problems --- */
 
-enum { DETOURS = 3 };
-#define SETTLE_NS (30 * KAP_S) /* after which definitions have reached every member that is well */
+enum { DETOURS_TO_REPORT = 3 };
+#define LAG_TO_REPORT_NS (30 * KAP_S) /* after which definitions have reached every member that is well */
 
-static void report(struct look *l, enum kap_problem_kind kind, const struct kap_member_info *m, bool may_pass,
-                   const char *fmt, ...) __attribute__((format(printf, 5, 6)));
-static void report(struct look *l, enum kap_problem_kind kind, const struct kap_member_info *m, bool may_pass,
-                   const char *fmt, ...)
+static void raise_problem(struct status_query *l, enum kap_problem_kind kind, const struct kap_member_info *m,
+                          bool may_be_transient, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+static void raise_problem(struct status_query *l, enum kap_problem_kind kind, const struct kap_member_info *m,
+                          bool may_be_transient, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
@@ -180,11 +181,11 @@ static void report(struct look *l, enum kap_problem_kind kind, const struct kap_
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
     kap_problem_raise(kind, m ? m->rpc_address : KAP_STR(""), "%s", b.p);
-    l->found.may_pass |= may_pass;
+    l->result.may_be_transient |= may_be_transient;
 }
 
 /* " for 43s", of gossip's status. */
-static void add_time(const struct kap_cluster *c, const struct kap_swim_member *seen, struct kap_buf *out)
+static void append_status_age(const struct kap_cluster *c, const struct kap_swim_member *seen, struct kap_buf *out)
 {
     const int64_t ns = seen ? kap_clock_mono(c->opts.clock) - seen->since_ns : 0;
     if (ns < KAP_S)
@@ -194,37 +195,39 @@ static void add_time(const struct kap_cluster *c, const struct kap_swim_member *
 }
 
 /* Gossip says that it is not there. */
-static void report_gone(struct look *l, const struct kap_member_info *m, const char *status, bool linked)
+static void report_not_alive(struct status_query *l, const struct kap_member_info *m, const char *status, bool linked)
 {
     const struct kap_cluster *c = l->c;
-    const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
-    const struct kap_cluster_link *link = kap_cluster_link_of(l->c, kap_str(m->id));
+    const struct kap_swim_member *seen = kap_cluster_find_in_gossip(c, m->id);
+    const struct kap_cluster_link *link = kap_cluster_find_link(l->c, kap_str(m->id));
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     /* This member has just started, or the other one has just been added, so they may not have met yet. */
-    const bool begins = now_ns < c->silent_at_ns || (!seen && link && now_ns - link->down_ns < KAP_START_ABSENT_NS);
+    const bool is_starting = now_ns < c->grace_until_ns ||
+                             (!seen && link && now_ns - link->down_since_ns < KAP_START_ABSENT_NS);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
-    add_time(c, seen, &time);
+    append_status_age(c, seen, &time);
     if (strcmp(status, "left") == 0)
-        report(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
-               KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
+        raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
+                      KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
     else if (linked)
-        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, begins || strcmp(status, "failed") != 0,
-               "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",
-               m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "",
-               KAP_STR_ARG(kap_address_split(m->gossip_address).port));
+        raise_problem(
+            l, KAP_PROBLEM_MEMBER_DEGRADED, m, is_starting || strcmp(status, "failed") != 0,
+            "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",
+            m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "",
+            KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     else
-        report(l, KAP_PROBLEM_MEMBER_DOWN, m, begins || strcmp(status, "failed") != 0,
-               "member %s (%.*s) is %s%s: it does not answer", m->id, KAP_STR_ARG(m->rpc_address), status,
-               time.p ? time.p : "");
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, is_starting || strcmp(status, "failed") != 0,
+                      "member %s (%.*s) is %s%s: it does not answer", m->id, KAP_STR_ARG(m->rpc_address), status,
+                      time.p ? time.p : "");
 }
 
 /* Its messages are refused here, or ours there. False: no such member answers now. */
-static bool report_other_protocol(struct look *l, const struct kap_member_info *m)
+static bool report_other_protocol(struct status_query *l, const struct kap_member_info *m)
 {
     struct kap_rpc_version v;
     if (!kap_rpc_net_version(l->c->rpc, kap_str(m->id), &v) || v.protocol != 0)
         return false;
-    report(
+    raise_problem(
         l, KAP_PROBLEM_MEMBER_DOWN, m, false,
         "member %s (%.*s) runs Kapacitor %s with version %u of the protocol between members, this one runs " KAP_VERSION
         " with versions %d to %d: they do not work together; %s",
@@ -233,48 +236,51 @@ static bool report_other_protocol(struct look *l, const struct kap_member_info *
     return true;
 }
 
-static void member_problems(struct look *l, const struct kap_member_info *m)
+static void check_member(struct status_query *l, const struct kap_member_info *m)
 {
     struct kap_cluster *c = l->c;
-    const char *status = kap_cluster_status_of(c, m);
-    const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
-    const bool linked = kap_rpc_net_linked(c->rpc, kap_str(m->id));
-    const bool lags = linked && kap_catalog_lags_for(c->catalog, kap_str(m->id)) > SETTLE_NS;
-    const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(m->id));
+    const char *status = kap_cluster_get_member_status(c, m);
+    const struct kap_swim_member *seen = kap_cluster_find_in_gossip(c, m->id);
+    const bool linked = kap_rpc_net_is_linked(c->rpc, kap_str(m->id));
+    const bool lags = linked && kap_catalog_lag_ns(c->catalog, kap_str(m->id)) > LAG_TO_REPORT_NS;
+    const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(m->id));
     struct kap_rpc_version version;
     if (!linked && link && link->refusal[0])
-        report(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
-               KAP_STR_ARG(m->rpc_address), link->refusal);
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
+                      KAP_STR_ARG(m->rpc_address), link->refusal);
     else if (strcmp(status, "alive") != 0)
-        report_gone(l, m, status, linked);
+        report_not_alive(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))
         return;
     else if (!linked)
-        report(l, KAP_PROBLEM_MEMBER_DOWN, m, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
-               "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
-               KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->rpc_address).port));
-    else if (seen && seen->detours >= DETOURS)
-        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
-               "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
-               "(UDP)?",
-               m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->gossip_address).port));
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m,
+                      kap_clock_mono(c->opts.clock) < kap_cluster_get_link_deadline(c, m->id),
+                      "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?",
+                      m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->rpc_address).port));
+    else if (seen && seen->indirect_acks >= DETOURS_TO_REPORT)
+        raise_problem(
+            l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
+            "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
+            "(UDP)?",
+            m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     if (linked && kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.has_other_zone)
-        report(l, KAP_PROBLEM_ZONES_DIFFER, NULL, false,
-               "%.*s and %.*s have different time zones, so replicas disagree about hour() and cron(): give all "
-               "members the same TZ",
-               KAP_STR_ARG(kap_members_at(c->members, 0)->rpc_address), KAP_STR_ARG(m->rpc_address));
+        raise_problem(l, KAP_PROBLEM_ZONES_DIFFER, NULL, false,
+                      "%.*s and %.*s have different time zones, so replicas disagree about hour() and cron(): give all "
+                      "members the same TZ",
+                      KAP_STR_ARG(kap_members_at(c->members, 0)->rpc_address), KAP_STR_ARG(m->rpc_address));
     if (lags)
-        report(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions", m->id,
-               KAP_STR_ARG(m->rpc_address), (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions",
+                      m->id, KAP_STR_ARG(m->rpc_address),
+                      (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
 }
 
-#define CLOCK_NS (10 * KAP_S)
+#define CLOCK_TOLERANCE_NS (10 * KAP_S)
 
 /* "300s ahead of"; false: it is right. */
-static bool clock_is_off(const struct kap_cluster *c, const char *member, struct kap_buf *out)
+static bool describe_clock_offset(const struct kap_cluster *c, const char *member, struct kap_buf *out)
 {
-    const int64_t ahead = kap_catalog_clock_ahead(c->catalog, kap_str(member));
-    if (ahead > -CLOCK_NS && ahead < CLOCK_NS)
+    const int64_t ahead = kap_catalog_clock_ahead_ns(c->catalog, kap_str(member));
+    if (ahead > -CLOCK_TOLERANCE_NS && ahead < CLOCK_TOLERANCE_NS)
         return false;
     kap_duration_format_influx(out, ((ahead < 0 ? -ahead : ahead) + KAP_S / 2) / KAP_S * KAP_S);
     kap_buf_adds(out, ahead > 0 ? " ahead of" : " behind");
@@ -282,12 +288,12 @@ static bool clock_is_off(const struct kap_cluster *c, const char *member, struct
 }
 
 /* If two clocks differ, it is not known which one is wrong. */
-static bool clocks_differ(const struct kap_cluster *c, struct kap_buf *out)
+static bool describe_two_clocks(const struct kap_cluster *c, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf off = { 0 };
     const struct kap_member_info *other = kap_members_at(c->members, 1);
-    const bool own = clock_is_off(c, kap_members_self(c->members), &off);
-    if (kap_members_count(c->members) != 2 || !other || (!own && !clock_is_off(c, other->id, &off)))
+    const bool own = describe_clock_offset(c, kap_members_self(c->members), &off);
+    if (kap_members_count(c->members) != 2 || !other || (!own && !describe_clock_offset(c, other->id, &off)))
         return false;
     if (own)
         kap_buf_addf(out, "the clock of this member is %s that of %.*s: correct the one that is wrong", off.p,
@@ -298,48 +304,48 @@ static bool clocks_differ(const struct kap_cluster *c, struct kap_buf *out)
     return true;
 }
 
-static bool own_clock(const struct kap_cluster *c, struct kap_buf *out)
+static bool describe_own_clock(const struct kap_cluster *c, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf off = { 0 };
     if (kap_members_count(c->members) <= 2)
-        return clocks_differ(c, out);
-    if (!clock_is_off(c, kap_members_self(c->members), &off))
+        return describe_two_clocks(c, out);
+    if (!describe_clock_offset(c, kap_members_self(c->members), &off))
         return false;
     kap_buf_addf(out, "the clock of this member is %s those of the others: correct it", off.p);
     return true;
 }
 
-static void clock_problems(struct look *l)
+static void check_clocks(struct status_query *l)
 {
     const struct kap_cluster *c = l->c;
     KAP_AUTO_BUF struct kap_buf own = { 0 };
-    if (own_clock(c, &own))
-        report(l, KAP_PROBLEM_CLOCKS_DIFFER, kap_members_count(c->members) > 2 ? kap_members_at(c->members, 0) : NULL,
-               false, "%s", own.p);
+    if (describe_own_clock(c, &own))
+        raise_problem(l, KAP_PROBLEM_CLOCKS_DIFFER,
+                      kap_members_count(c->members) > 2 ? kap_members_at(c->members, 0) : NULL, false, "%s", own.p);
     for (size_t i = 1; i < kap_members_count(c->members) && kap_members_count(c->members) > 2; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, i);
         KAP_AUTO_BUF struct kap_buf off = { 0 };
-        if (clock_is_off(c, m->id, &off))
-            report(l, KAP_PROBLEM_CLOCKS_DIFFER, m, false,
-                   "the clock of member %s (%.*s) is %s those of the others: correct it", m->id,
-                   KAP_STR_ARG(m->rpc_address), off.p);
+        if (describe_clock_offset(c, m->id, &off))
+            raise_problem(l, KAP_PROBLEM_CLOCKS_DIFFER, m, false,
+                          "the clock of member %s (%.*s) is %s those of the others: correct it", m->id,
+                          KAP_STR_ARG(m->rpc_address), off.p);
     }
 }
 
-struct clock_look {
+struct clock_query {
     struct kap_cluster *c;
     struct kap_buf text;
 };
 
 static void clock_on_loop(void *arg)
 {
-    struct clock_look *l = arg;
-    own_clock(l->c, &l->text);
+    struct clock_query *l = arg;
+    describe_own_clock(l->c, &l->text);
 }
 
 bool kap_cluster_get_clock_warning(struct kap_cluster *c, char *ret, size_t size)
 {
-    struct clock_look l = { .c = c };
+    struct clock_query l = { .c = c };
     kap_loop_call(l.c->opts.loop, clock_on_loop, &l);
     const bool any = l.text.n > 0;
     snprintf(ret, size, "%s", any ? l.text.p : "");
@@ -351,47 +357,48 @@ static int64_t measure_clock_spread(const struct kap_cluster *c)
 {
     int64_t least_ns = 0, most_ns = 0;
     for (size_t i = 0; i < kap_members_count(c->members); i++) {
-        const int64_t ahead_ns = kap_catalog_clock_ahead(c->catalog, kap_str(kap_members_at(c->members, i)->id));
+        const int64_t ahead_ns = kap_catalog_clock_ahead_ns(c->catalog, kap_str(kap_members_at(c->members, i)->id));
         least_ns = KAP_MIN(least_ns, ahead_ns);
         most_ns = KAP_MAX(most_ns, ahead_ns);
     }
     return most_ns - least_ns;
 }
 
-static void note_outsider(void *ctx, const char *text, bool may_pass)
+static void note_outsider(void *ctx, const char *text, bool may_be_transient)
 {
-    struct look *l = ctx;
-    kap_buf_addf(&l->outside, "%s%s", l->outside.n ? "; " : "", text);
-    l->found.may_pass |= may_pass;
+    struct status_query *l = ctx;
+    kap_buf_addf(&l->outsiders, "%s%s", l->outsiders.n ? "; " : "", text);
+    l->result.may_be_transient |= may_be_transient;
 }
 
 static void problems_on_loop(void *arg)
 {
-    struct look *l = arg;
+    struct status_query *l = arg;
     struct kap_cluster *c = l->c;
     const struct kap_member_info *self = kap_members_at(c->members, 0);
     for (size_t i = 1; i < kap_members_count(c->members); i++)
-        member_problems(l, kap_members_at(c->members, i));
-    clock_problems(l);
-    l->found.clock_spread_ns = measure_clock_spread(c);
-    kap_members_join_problems(c->members, kap_clock_mono(c->opts.clock), note_outsider, l);
-    if (kap_members_initialized(c->members) && !kap_swim_enabled(kap_gossip_core(c->gossip)))
-        report(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
-               "this member does not gossip: it has no key, or no address that others reach ('%s')",
-               c->gossip_address.p);
+        check_member(l, kap_members_at(c->members, i));
+    check_clocks(l);
+    l->result.clock_spread_ns = measure_clock_spread(c);
+    kap_members_each_join_problem(c->members, kap_clock_mono(c->opts.clock), note_outsider, l);
+    if (kap_members_is_initialized(c->members) && !kap_swim_is_enabled(kap_gossip_core(c->gossip)))
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
+                      "this member does not gossip: it has no key, or no address that others reach ('%s')",
+                      c->gossip_address.p);
     else if (kap_catalog_stats(c->catalog).unstored && !kap_problem_is_open(KAP_PROBLEM_DISK_FAILS, KAP_STR("")))
-        report(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true, "definitions cannot be stored here: is the disk full?");
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
+                      "definitions cannot be stored here: is the disk full?");
 }
 
 struct kap_cluster_check kap_cluster_raise_problems(struct kap_cluster *c, bool is_periodic)
 {
-    struct look l = { .c = c };
-    kap_cluster_observer_problems(c, is_periodic, note_outsider, &l);
+    struct status_query l = { .c = c };
+    kap_cluster_check_observers(c, is_periodic, note_outsider, &l);
     kap_loop_call(c->opts.loop, problems_on_loop, &l);
-    if (l.outside.n)
-        kap_problem_raise(KAP_PROBLEM_JOIN_FAILS, KAP_STR(""), "%s", l.outside.p);
-    kap_buf_done(&l.outside);
-    return l.found;
+    if (l.outsiders.n)
+        kap_problem_raise(KAP_PROBLEM_JOIN_FAILS, KAP_STR(""), "%s", l.outsiders.p);
+    kap_buf_done(&l.outsiders);
+    return l.result;
 }
 
 /* --- gossip keys --- */
@@ -406,10 +413,10 @@ static void write_key(struct kap_json *j, const struct kap_seal_key *key)
 
 static void keys_on_loop(void *arg)
 {
-    struct look *l = arg;
+    struct status_query *l = arg;
     struct kap_cluster *c = l->c;
     struct kap_keyring ring = { .n = 0 };
-    const struct kap_seal *seal = kap_gossip_seal(c->gossip);
+    const struct kap_seal *seal = kap_gossip_get_seal(c->gossip);
     kap_keyring_get(c->catalog, &ring);
     kap_json_member_str(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
     kap_json_member_str(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
@@ -417,14 +424,14 @@ static void keys_on_loop(void *arg)
     kap_json_member_str(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
     kap_json_key(l->j, "keys"); /* the first one seals */
     kap_json_array(l->j);
-    for (size_t i = 0; i < (c->own_ring ? ring.n : seal->n_keys); i++)
-        write_key(l->j, c->own_ring ? &ring.keys[i] : &seal->keys[i]);
+    for (size_t i = 0; i < (c->manages_keyring ? ring.n : seal->n_keys); i++)
+        write_key(l->j, c->manages_keyring ? &ring.keys[i] : &seal->keys[i]);
     kap_json_array_end(l->j);
 }
 
 void kap_cluster_write_gossip_keys(struct kap_cluster *c, struct kap_json *j)
 {
-    struct look l = { .c = c, .j = j };
+    struct status_query l = { .c = c, .j = j };
     kap_loop_call(l.c->opts.loop, keys_on_loop, &l);
 }
 
@@ -438,20 +445,20 @@ static void rotate_on_loop(void *arg)
 {
     struct rotation *r = arg;
     struct kap_cluster *c = r->c;
-    if (!c->own_ring) {
+    if (!c->manages_keyring) {
         r->status = kap_fail(r->err, KAP_ESTATE, "%s",
-                             kap_gossip_seal(c->gossip)->n_keys
+                             kap_gossip_get_seal(c->gossip)->n_keys
                                  ? "the gossip keys are configured: change [cluster] gossip-keys on every member"
                                  : "gossip is not encrypted: [cluster] gossip-plain-text is set");
         return;
     }
-    if (!kap_members_initialized(c->members)) {
+    if (!kap_members_is_initialized(c->members)) {
         r->status = kap_fail(r->err, KAP_ESTATE, "this member is alone: it has no gossip key in use");
         return;
     }
     kap_log(KAP_LOG_INFO, "cluster", "rotation of the gossip key begins");
     kap_keyring_rotate(c->catalog, false, NULL);
-    kap_cluster_touch(c);
+    kap_cluster_schedule_update(c);
 }
 
 enum kap_status kap_cluster_rotate_gossip_key(struct kap_cluster *c, struct kap_error *err)

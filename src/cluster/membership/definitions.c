@@ -28,7 +28,7 @@ static const enum kap_catalog_kind catalog_kinds[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_INHIBITION] = KAP_CATALOG_INHIBITION,
 };
 
-static bool definition_kind(enum kap_catalog_kind kind, enum kap_definition_kind *ret)
+static bool to_definition_kind(enum kap_catalog_kind kind, enum kap_definition_kind *ret)
 {
     for (int i = 0; i < KAP_DEFINITION_KINDS; i++) {
         if (catalog_kinds[i] == kind) {
@@ -42,7 +42,7 @@ static bool definition_kind(enum kap_catalog_kind kind, enum kap_definition_kind
 /* --- quarantine --- */
 
 /* The name has a hash of the content, so a corrected definition is applied. The ID of a user may be a token, and is left out. */
-static struct kap_work work_of(enum kap_definition_kind kind, struct kap_str id, struct kap_str json)
+static struct kap_work make_work(enum kap_definition_kind kind, struct kap_str id, struct kap_str json)
 {
     const char *name = kind == KAP_DEFINITION_ON_CALL ? "on-call" : kap_catalog_kind_name(catalog_kinds[kind]);
     return (struct kap_work){ KAP_WORK_DEFINITION,
@@ -50,10 +50,10 @@ static struct kap_work work_of(enum kap_definition_kind kind, struct kap_str id,
                               kap_str_hash(json) };
 }
 
-static bool is_hidden(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
-                      struct kap_str json)
+static bool hide_if_quarantined(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                struct kap_str json)
 {
-    const struct kap_work work = work_of(kind, id, json);
+    const struct kap_work work = make_work(kind, id, json);
     if (!kap_is_quarantined(&work))
         return false;
     kap_map_put(d->hidden[kind], id, d);
@@ -61,14 +61,14 @@ static bool is_hidden(struct kap_catalog_definitions *d, enum kap_definition_kin
 }
 
 /* `e` NULL: a deletion. A crash in the functions of the kind is attributed to the definition. */
-static void report(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
-                   const struct kap_catalog_entry *e, enum kap_definition_change change)
+static void apply_change(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                         const struct kap_catalog_entry *e, enum kap_definition_change change)
 {
     const struct kap_str json = e ? e->blob : KAP_STR("");
-    if (is_hidden(d, kind, id, json))
+    if (hide_if_quarantined(d, kind, id, json))
         return;
     kap_map_del(d->hidden[kind], id);
-    struct kap_work work = work_of(kind, id, json);
+    struct kap_work work = make_work(kind, id, json);
     kap_work_begin(&work);
     kap_definitions_changed(d->registry, kind, id, e ? &json : NULL, change);
     kap_work_end(&work);
@@ -81,31 +81,31 @@ struct change {
     struct kap_catalog_definitions *d;
     enum kap_definition_kind kind;
     struct kap_str id, json;
-    bool drop, is_configuration;
+    bool is_drop, is_configuration;
     struct kap_error *err;
     enum kap_status status;
     uint64_t token;
-    bool finished; /* guarded by the lock */
+    bool is_finished; /* guarded by the lock */
     struct change *next;
 };
 
-static void finish(struct change *c, enum kap_status status)
+static void finish_change(struct change *c, enum kap_status status)
 {
     kap_lock(&c->d->lock);
     c->status = status;
-    c->finished = true;
+    c->is_finished = true;
     pthread_cond_broadcast(&c->d->durable);
     kap_unlock(&c->d->lock);
 }
 
 /* A change of this member takes effect only now, so that a refused one does not end a handler or a silence for a moment.
  * Meanwhile a newer change of another member may have taken effect. */
-static void report_own(const struct change *c)
+static void apply_own_change(const struct change *c)
 {
     const struct kap_catalog_entry *e = kap_catalog_get(kap_cluster_catalog(c->d->cluster), catalog_kinds[c->kind],
                                                         c->id);
-    const bool stands = c->drop ? !e : e && kap_str_eq(e->blob, c->json);
-    report(c->d, c->kind, c->id, e, stands ? KAP_CHANGED_HERE : KAP_CHANGE_IS_VOID);
+    const bool is_current = c->is_drop ? !e : e && kap_str_eq(e->blob, c->json);
+    apply_change(c->d, c->kind, c->id, e, is_current ? KAP_CHANGED_HERE : KAP_CHANGE_IS_VOID);
 }
 
 static void on_durable(void *ctx, uint64_t token, enum kap_status status)
@@ -118,8 +118,8 @@ static void on_durable(void *ctx, uint64_t token, enum kap_status status)
         *at = c->next;
         if (status != KAP_OK)
             (void)kap_fail(c->err, status, "the change could not be stored: the catalog's disk is full or failing");
-        report_own(c);
-        finish(c, status);
+        apply_own_change(c);
+        finish_change(c, status);
         return;
     }
 }
@@ -129,18 +129,18 @@ static void change_on_loop(void *arg)
     struct change *c = arg;
     struct kap_catalog_definitions *d = c->d;
     struct kap_catalog *catalog = kap_cluster_catalog(d->cluster);
-    c->token = kap_cluster_token(d->cluster);
+    c->token = kap_cluster_next_token(d->cluster);
     c->next = d->changes;
     d->changes = c;
     const enum kap_catalog_kind kind = catalog_kinds[c->kind];
     enum kap_status status;
-    if (c->drop)
+    if (c->is_drop)
         status = kap_catalog_drop(catalog, kind, c->id, c->token, c->err);
     else if (c->is_configuration && kap_cluster_has_join(d->cluster))
         status = kap_catalog_put_provisional(catalog, kind, c->id, c->json, c->token, c->err);
     else
         status = kap_catalog_put(catalog, kind, c->id, c->json, c->token, c->err);
-    kap_cluster_settle(d->cluster);
+    kap_cluster_notify_change(d->cluster);
     if (status == KAP_OK)
         return;
     for (struct change **at = &d->changes; *at; at = &(*at)->next) {
@@ -149,7 +149,7 @@ static void change_on_loop(void *arg)
             break;
         }
     }
-    finish(c, status);
+    finish_change(c, status);
 }
 
 static enum kap_status run_change(struct change *c)
@@ -158,35 +158,35 @@ static enum kap_status run_change(struct change *c)
     if (!kap_loop_call(d->loop, change_on_loop, c))
         return kap_fail(c->err, KAP_ESTATE, "the server is shutting down");
     kap_lock(&d->lock);
-    while (!c->finished)
+    while (!c->is_finished)
         kap_cond_wait(&d->durable, &d->lock);
     kap_unlock(&d->lock);
     return c->status;
 }
 
-static enum kap_status put(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str json,
-                           struct kap_error *err)
+static enum kap_status store_put(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str json,
+                                 struct kap_error *err)
 {
     struct change c = { .d = ctx, .kind = kind, .id = id, .json = json, .err = err };
     c.is_configuration = kap_actor() && kap_actor()->is_configuration;
     return run_change(&c);
 }
 
-static void drop_later(void *arg)
+static void drop_with_retries(void *arg)
 {
     const struct change *c = arg;
     (void)kap_catalog_drop(kap_cluster_catalog(c->d->cluster), catalog_kinds[c->kind], c->id, 0, NULL);
-    kap_cluster_settle(c->d->cluster);
+    kap_cluster_notify_change(c->d->cluster);
 }
 
 /* A sign-out succeeds also on a full disk, and a restart must not bring its session back. So the end of a session or a
  * token, which are stored among the users, is kept until there is space. */
-static enum kap_status drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
+static enum kap_status store_drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
 {
-    struct change c = { .d = ctx, .kind = kind, .id = id, .drop = true, .err = err };
+    struct change c = { .d = ctx, .kind = kind, .id = id, .is_drop = true, .err = err };
     const enum kap_status status = run_change(&c);
     if (status == KAP_EIO && kind == KAP_DEFINITION_USER && !kap_user_name_valid(id))
-        (void)kap_loop_call(c.d->loop, drop_later, &c);
+        (void)kap_loop_call(c.d->loop, drop_with_retries, &c);
     return status;
 }
 
@@ -215,8 +215,8 @@ static void get_on_loop(void *arg)
         kap_buf_add(r->out, e->blob);
 }
 
-static enum kap_status get(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_buf *ret,
-                           struct kap_error *err)
+static enum kap_status store_get(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_buf *ret,
+                                 struct kap_error *err)
 {
     struct reading r = { .d = ctx, .kind = kind, .id = id, .out = ret };
     if (!kap_loop_call(r.d->loop, get_on_loop, &r))
@@ -227,7 +227,7 @@ static enum kap_status get(void *ctx, enum kap_definition_kind kind, struct kap_
 static bool copy_item(void *ctx, const struct kap_catalog_entry *e)
 {
     struct reading *r = ctx;
-    if (is_hidden(r->d, r->kind, e->id, e->blob))
+    if (hide_if_quarantined(r->d, r->kind, e->id, e->blob))
         return true;
     KAP_GROW(r->items, r->cap, r->n + 1);
     r->items[r->n++] = (struct item){ kap_arena_str(r->arena, e->id), kap_arena_str(r->arena, e->blob) };
@@ -241,18 +241,18 @@ static void each_on_loop(void *arg)
 }
 
 /* Copies first, so that fn may take its time and use the store. */
-static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
-                            struct kap_error *err)
+static enum kap_status store_each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
+                                  struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct reading r = { .d = ctx, .kind = kind, .arena = arena };
     if (!kap_loop_call(r.d->loop, each_on_loop, &r))
         return kap_fail(err, KAP_ESTATE, "the server is shutting down");
-    bool goes_on = true;
-    for (size_t i = 0; i < r.n && goes_on; i++) {
-        struct kap_work work = work_of(kind, r.items[i].id, r.items[i].json);
+    bool should_continue = true;
+    for (size_t i = 0; i < r.n && should_continue; i++) {
+        struct kap_work work = make_work(kind, r.items[i].id, r.items[i].json);
         kap_work_begin(&work);
-        goes_on = fn(fn_ctx, r.items[i].id, r.items[i].json);
+        should_continue = fn(fn_ctx, r.items[i].id, r.items[i].json);
         kap_work_end(&work);
     }
     kap_free(r.items);
@@ -264,8 +264,8 @@ static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_defini
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local)
 {
     enum kap_definition_kind kind;
-    if (!local && definition_kind(e->kind, &kind))
-        report(d, kind, e->id, e->deleted ? NULL : e, KAP_CHANGED_ELSEWHERE);
+    if (!local && to_definition_kind(e->kind, &kind))
+        apply_change(d, kind, e->id, e->deleted ? NULL : e, KAP_CHANGED_ELSEWHERE);
 }
 
 void kap_catalog_definitions_release(struct kap_catalog_definitions *d)
@@ -292,8 +292,8 @@ struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loo
     d->loop = loop;
     for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++)
         d->hidden[kind] = kap_map_new();
-    d->registry = kap_definitions_new(
-        &(struct kap_definition_store){ .ctx = d, .put = put, .get = get, .drop = drop, .each = each });
+    d->registry = kap_definitions_new(&(struct kap_definition_store){
+        .ctx = d, .put = store_put, .get = store_get, .drop = store_drop, .each = store_each });
     kap_mutex_init(&d->lock, "membership/definitions");
     pthread_cond_init(&d->durable, NULL);
     return d;

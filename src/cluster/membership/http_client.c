@@ -27,7 +27,7 @@ static void set_up(void)
 }
 
 /* The calling thread's handle, with its open connections. */
-static CURL *handle(void)
+static CURL *get_thread_handle(void)
 {
     pthread_once(&once, set_up);
     CURL *h = pthread_getspecific(handle_key);
@@ -40,15 +40,15 @@ static CURL *handle(void)
     return h;
 }
 
-static size_t keep(char *p, size_t size, size_t n, void *ctx)
+static size_t append_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
-    const size_t room = KAP_NODE_HTTP_RESPONSE_BYTES - body->n;
-    kap_buf_addn(body, p, KAP_MIN(n * size, room));
+    const size_t space = KAP_NODE_HTTP_RESPONSE_BYTES - body->n;
+    kap_buf_addn(body, p, KAP_MIN(n * size, space));
     return n * size;
 }
 
-static struct curl_slist *header_list(const char *const *headers)
+static struct curl_slist *make_header_list(const char *const *headers)
 {
     struct curl_slist *list = curl_slist_append(NULL, "Expect:");
     for (; headers && *headers; headers++)
@@ -90,14 +90,14 @@ static void watch_connection(CURL *h)
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ 0 };
-    CURL *h = handle();
+    CURL *h = get_thread_handle();
     if (!h) {
         ret->error = "the HTTP client could not be set up";
         return;
     }
     char why[CURL_ERROR_SIZE] = "";
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    struct curl_slist *headers = header_list(req->headers);
+    struct curl_slist *headers = make_header_list(req->headers);
     const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS;
     kap_http_url(h, req->url);
     kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
@@ -105,7 +105,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     watch_connection(h);
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, why);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, append_body);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &body);
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(h, CURLOPT_USERAGENT, "kapacitord/" KAP_VERSION);
@@ -124,7 +124,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     else if (code == CURLE_ABORTED_BY_CALLBACK)
         ret->error = "the server is stopping";
     else
-        ret->error = kap_arena_strdup(arena, kap_blocked_problem(code, why));
+        ret->error = kap_arena_strdup(arena, kap_blocked_error_text(code, why));
     curl_slist_free_all(headers);
     ret->status = (int)status;
     ret->is_cancelled = code == CURLE_ABORTED_BY_CALLBACK;
@@ -132,7 +132,7 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     ret->body = kap_arena_str(arena, kap_buf_str(&body));
 }
 
-bool kap_http_client_connect(const struct kap_http_request *req)
+bool kap_http_client_can_connect(const struct kap_http_request *req)
 {
     pthread_once(&once, set_up);
     CURL *h = curl_easy_init();

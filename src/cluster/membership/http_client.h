@@ -9,7 +9,7 @@
 #define KAP_NODE_HTTP_TIMEOUT_NS (10 * INT64_C(1000000000))
 
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
-bool kap_http_client_connect(
+bool kap_http_client_can_connect(
     const struct kap_http_request *req); /* Whether it would get a connection. Sends nothing. */
 
 #endif

@@ -10,9 +10,9 @@
 
 enum { THREADS = 4 + KAP_MEMBERS_MAX }; /* Each member may have one call that waits for a task's state. */
 enum { KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
-#define MEET_NS (3 * KAP_S)
+#define LINK_WAIT_NS (3 * KAP_S)
 
-struct waiting { /* a call that a thread is to answer */
+struct queued_call { /* a call that a thread is to answer */
     struct kap_peers *p;
     uint64_t number;
     kap_uuid from;
@@ -21,7 +21,7 @@ struct waiting { /* a call that a thread is to answer */
 
 struct service {
     kap_peer_fn fn;
-    kap_peer_later_fn later;
+    kap_peer_loop_fn loop_fn;
     void *ctx;
 };
 
@@ -31,7 +31,7 @@ struct kap_peers {
     struct service services[KINDS];
     struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
     struct kap_pool *pool;
-    _Atomic bool stopping;
+    _Atomic bool is_stopping;
 };
 
 /* --- answering --- */
@@ -47,31 +47,31 @@ struct reply {
 static void reply_on_loop(void *arg)
 {
     struct reply *r = arg;
-    if (!r->p->cluster->closed)
+    if (!r->p->cluster->is_closed)
         kap_rpc_net_reply(r->p->cluster->rpc, r->number, r->status, kap_buf_str(&r->bytes), &r->err);
     kap_buf_done(&r->bytes);
     kap_free(r);
 }
 
-static void answer(struct kap_peers *p, struct waiting *w)
+static void serve_call(struct kap_peers *p, struct queued_call *w)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    Kap__Rpc__PeerAnswer ans = KAP__RPC__PEER_ANSWER__INIT;
+    Kap__Rpc__PeerAnswer response = KAP__RPC__PEER_ANSWER__INIT;
     const struct service *s = &p->services[w->call->kind];
     struct reply *r = KAP_NEW(struct reply);
     r->p = p;
     r->number = w->number;
-    r->status = s->fn(s->ctx, kap_str(w->from), w->call, arena, &ans, &r->err);
+    r->status = s->fn(s->ctx, kap_str(w->from), w->call, arena, &response, &r->err);
     if (r->status == KAP_OK)
-        kap_rpc_pack(&r->bytes, &ans.base);
+        kap_rpc_pack(&r->bytes, &response.base);
     kap_loop_post(p->loop, reply_on_loop, r);
 }
 
-static void work(void *arg)
+static void run_queued_call(void *arg)
 {
-    struct waiting *w = arg;
-    if (!w->p->stopping)
-        answer(w->p, w);
+    struct queued_call *w = arg;
+    if (!w->p->is_stopping)
+        serve_call(w->p, w);
     kap__rpc__peer_call__free_unpacked(w->call, NULL);
     kap_free(w);
 }
@@ -81,24 +81,24 @@ void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status statu
     kap_rpc_net_reply(p->cluster->rpc, number, status, KAP_STR(""), err);
 }
 
-void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes)
+void kap_peers_handle_call(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes)
 {
     struct kap_error err;
     Kap__Rpc__PeerCall *call = kap__rpc__peer_call__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
     const bool known = call && (unsigned)call->kind < KINDS;
     const struct service *s = &p->services[known ? call->kind : 0];
-    if (!known || (!s->fn && !s->later)) {
+    if (!known || (!s->fn && !s->loop_fn)) {
         kap_peers_reply(p, number, kap_fail(&err, KAP_EINVAL, "unknown call; is that member newer?"), &err);
-    } else if (s->later) {
-        s->later(s->ctx, from, call, number);
+    } else if (s->loop_fn) {
+        s->loop_fn(s->ctx, from, call, number);
         return;
-    } else if (p->stopping || !p->pool || kap_pool_waiting(p->pool) >= WAITING_MAX) {
+    } else if (p->is_stopping || !p->pool || kap_pool_waiting(p->pool) >= WAITING_MAX) {
         kap_peers_reply(p, number, kap_fail(&err, KAP_ELIMIT, "too many calls wait here"), &err);
     } else {
-        struct waiting *w = KAP_NEW(struct waiting);
-        *w = (struct waiting){ .p = p, .number = number, .call = call };
+        struct queued_call *w = KAP_NEW(struct queued_call);
+        *w = (struct queued_call){ .p = p, .number = number, .call = call };
         memcpy(w->from, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
-        kap_pool_run(p->pool, work, w);
+        kap_pool_run(p->pool, run_queued_call, w);
         return;
     }
     if (call)
@@ -107,34 +107,34 @@ void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number
 
 /* --- asking --- */
 
-struct later {
-    kap_peers_answer_fn fn;
+struct async_call {
+    kap_peers_response_fn fn;
     void *ctx;
 };
 
-static void on_later_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
+static void on_async_response(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
-    struct later *l = ctx;
-    Kap__Rpc__PeerAnswer *answer = status == KAP_OK
-                                       ? kap__rpc__peer_answer__unpack(NULL, bytes.n, (const uint8_t *)bytes.p)
-                                       : NULL;
-    l->fn(l->ctx, status == KAP_OK && !answer ? KAP_EIO : status, answer);
-    if (answer)
-        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    struct async_call *l = ctx;
+    Kap__Rpc__PeerAnswer *response = status == KAP_OK
+                                         ? kap__rpc__peer_answer__unpack(NULL, bytes.n, (const uint8_t *)bytes.p)
+                                         : NULL;
+    l->fn(l->ctx, status == KAP_OK && !response ? KAP_EIO : status, response);
+    if (response)
+        kap__rpc__peer_answer__free_unpacked(response, NULL);
     kap_free(l);
 }
 
-void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
-                          kap_peers_answer_fn fn, void *ctx)
+void kap_peers_call_async(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
+                          kap_peers_response_fn fn, void *ctx)
 {
     struct kap_buf bytes = p->spare; /* the call may end a connection, whose callbacks make calls */
     p->spare = (struct kap_buf){ 0 };
     kap_buf_reset(&bytes);
     kap_rpc_pack(&bytes, &call->base);
-    struct later *l = KAP_NEW(struct later);
-    *l = (struct later){ fn, ctx };
-    kap_rpc_net_call(p->cluster->rpc, kap_str(member), KAP_RPC_DAEMON, kap_buf_str(&bytes), timeout_ns, on_later_answer,
-                     l);
+    struct async_call *l = KAP_NEW(struct async_call);
+    *l = (struct async_call){ fn, ctx };
+    kap_rpc_net_call(p->cluster->rpc, kap_str(member), KAP_RPC_DAEMON, kap_buf_str(&bytes), timeout_ns,
+                     on_async_response, l);
     if (bytes.cap <= SPARE_BYTES && !p->spare.p)
         p->spare = bytes;
     else
@@ -144,38 +144,38 @@ void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rp
 struct kap_peer_request { /* shared by the thread that waits and the loop, until it is done */
     struct kap_peers *p;
     kap_uuid member;
-    struct kap_buf bytes, answer;
+    struct kap_buf bytes, response;
     int64_t timeout_ns;
     enum kap_status status;
     struct kap_error err;
-    bool done;
+    bool is_done;
     kap_mutex lock;
     pthread_cond_t finished;
 };
 
-static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
+static void on_response(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
     struct kap_peer_request *a = ctx;
     kap_lock(&a->lock);
     a->status = status;
     if (status == KAP_OK)
-        kap_buf_add(&a->answer, bytes);
+        kap_buf_add(&a->response, bytes);
     else if (err)
         a->err = *err;
-    a->done = true;
+    a->is_done = true;
     pthread_cond_signal(&a->finished);
     kap_unlock(&a->lock);
 }
 
-static void ask_on_loop(void *arg)
+static void send_call_on_loop(void *arg)
 {
     struct kap_peer_request *a = arg;
     struct kap_error err;
-    if (a->p->cluster->closed)
-        on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
+    if (a->p->cluster->is_closed)
+        on_response(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
     else
         kap_rpc_net_call(a->p->cluster->rpc, kap_str(a->member), KAP_RPC_DAEMON, kap_buf_str(&a->bytes), a->timeout_ns,
-                         on_answer, a);
+                         on_response, a);
 }
 
 /* The call always ends: answered, refused, out of time, or with the loop's end. */
@@ -189,25 +189,25 @@ struct kap_peer_request *kap_peers_begin(struct kap_peers *p, const char *member
     kap_rpc_pack(&a->bytes, &call->base);
     kap_mutex_init(&a->lock, "membership/peers:call");
     pthread_cond_init(&a->finished, NULL);
-    if (kap_stop_is_overdue() || !kap_loop_call(p->loop, ask_on_loop, a))
-        on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
+    if (kap_stop_is_overdue() || !kap_loop_call(p->loop, send_call_on_loop, a))
+        on_response(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
     return a;
 }
 
 enum kap_status kap_peers_end(struct kap_peer_request *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
 {
     kap_lock(&a->lock);
-    while (!a->done)
+    while (!a->is_done)
         kap_cond_wait(&a->finished, &a->lock);
     kap_unlock(&a->lock);
     enum kap_status st = a->status;
     *ret = NULL;
     if (st != KAP_OK)
         st = kap_fail(err, a->status, "%s", a->err.msg);
-    else if (!(*ret = kap__rpc__peer_answer__unpack(NULL, a->answer.n, (const uint8_t *)a->answer.p)))
+    else if (!(*ret = kap__rpc__peer_answer__unpack(NULL, a->response.n, (const uint8_t *)a->response.p)))
         st = kap_fail(err, KAP_EIO, "member %s did not answer as a member does", a->member);
     kap_buf_done(&a->bytes);
-    kap_buf_done(&a->answer);
+    kap_buf_done(&a->response);
     kap_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->finished);
     kap_free(a);
@@ -220,7 +220,7 @@ enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Ka
     return kap_peers_end(kap_peers_begin(p, member, call, timeout_ns), ret, err);
 }
 
-static bool is_somebody_due(struct kap_cluster *c)
+static bool is_link_expected(struct kap_cluster *c)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     bool due = false;
@@ -231,11 +231,11 @@ static bool is_somebody_due(struct kap_cluster *c)
     return due;
 }
 
-void kap_peers_meet(struct kap_peers *p)
+void kap_peers_await_links(struct kap_peers *p)
 {
     const struct kap_clock *clock = p->cluster->opts.clock;
-    const int64_t end_ns = kap_clock_mono(clock) + MEET_NS;
-    while (is_somebody_due(p->cluster) && kap_clock_mono(clock) < end_ns)
+    const int64_t end_ns = kap_clock_mono(clock) + LINK_WAIT_NS;
+    while (is_link_expected(p->cluster) && kap_clock_mono(clock) < end_ns)
         kap_sleep(20 * KAP_MS);
 }
 
@@ -246,8 +246,8 @@ size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max)
     const size_t n = KAP_MIN(c->nothers, max);
     for (size_t i = 0; i < n; i++) {
         memcpy(ret[i].id, c->others[i].id, sizeof ret[i].id);
-        ret[i].lives = c->others[i].lives;
-        ret[i].linked = c->others[i].linked;
+        ret[i].is_alive = c->others[i].is_alive;
+        ret[i].is_linked = c->others[i].is_linked;
     }
     kap_unlock(&c->lock);
     return n;
@@ -269,21 +269,21 @@ void kap_peers_serve(struct kap_peers *p, int kind, kap_peer_fn fn, void *ctx)
     p->services[kind] = (struct service){ .fn = fn, .ctx = ctx };
 }
 
-void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn, void *ctx)
+void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_loop_fn fn, void *ctx)
 {
-    p->services[kind] = (struct service){ .later = fn, .ctx = ctx };
+    p->services[kind] = (struct service){ .loop_fn = fn, .ctx = ctx };
 }
 
 /* On the loop, which then adds no call any more. */
 static void refuse_calls(void *arg)
 {
-    ((struct kap_peers *)arg)->stopping = true;
+    ((struct kap_peers *)arg)->is_stopping = true;
 }
 
 void kap_peers_stop(struct kap_peers *p)
 {
-    if (!p->stopping && !kap_loop_call(p->loop, refuse_calls, p))
-        p->stopping = true;
+    if (!p->is_stopping && !kap_loop_call(p->loop, refuse_calls, p))
+        p->is_stopping = true;
     kap_pool_free(KAP_STEAL(p->pool));
 }
 
@@ -299,11 +299,11 @@ void kap_peers_free(struct kap_peers *p)
 size_t kap_peers_list_reachable(struct kap_peers *p, kap_uuid *ret, size_t max)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
-    kap_peers_meet(p);
+    kap_peers_await_links(p);
     const size_t npeers = kap_peers_list(p, peers, KAP_COUNT(peers));
     size_t n = 0;
     for (size_t i = 0; i < npeers && n < max; i++)
-        if (peers[i].lives && peers[i].linked)
+        if (peers[i].is_alive && peers[i].is_linked)
             memcpy(ret[n++], peers[i].id, sizeof ret[0]);
     return n;
 }

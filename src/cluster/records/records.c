@@ -25,7 +25,7 @@
 #define STOP_NS (3 * KAP_S)         /* after which a server that stops begins no further call */
 #define SETTLE_NS (500 * KAP_MS)    /* in which all members have recorded an event that each of them records */
 #define RECENT_NS (20 * KAP_MINUTE) /* a member that has left may have sent records of this time to some members only */
-#define NOTHING INT64_MAX
+#define NO_COMPARISON INT64_MAX
 enum { PAGES_A_ROUND = 16, INBOX_BYTES = 32 << 20 };
 enum message { PAGE = 1, DIGEST, FETCH };
 
@@ -38,35 +38,35 @@ struct exchange {                     /* of one kind with one member */
 
 struct member {
     kap_uuid id;
-    uint64_t run; /* of its process; 0: not known */
-    bool is_there;
+    uint64_t process_id; /* of its process; 0: not known */
+    bool is_reachable;
     int64_t retry_ns; /* monotonic; no call before, as the latest one has failed */
     struct exchange kinds[KAP_RECORD_KINDS];
 };
 
-struct arrival { /* a page, or else the run of a member */
-    struct arrival *next;
+struct inbox_item { /* a page, or else the run of a member */
+    struct inbox_item *next;
     enum kap_record_kind kind;
     struct kap_buf page;
     kap_uuid member;
-    uint64_t run;
+    uint64_t process_id;
 };
 
 struct kap_records {
     struct kap_records_options opts;
     struct kap_peers *peers;
-    uint64_t run;
+    uint64_t process_id;
     struct kap_journal_position first[KAP_RECORD_KINDS]; /* the ends of the journals at the start */
     struct member *members;                              /* all that were seen; the timer's */
     size_t n, cap;
     _Atomic int64_t stop_ns; /* monotonic; 0: it does not stop */
     struct kap_timer timer;
     kap_mutex lock; /* of what follows */
-    struct arrival *inbox, **inbox_end;
+    struct inbox_item *inbox, **inbox_end;
     size_t inbox_bytes;
 };
 
-static int64_t now(const struct kap_records *r)
+static int64_t get_mono_time(const struct kap_records *r)
 {
     return kap_clock_mono(r->opts.clock);
 }
@@ -88,7 +88,7 @@ static struct kap_journal_position get_position(struct kap_reader *in)
 static void plan_comparison(const struct kap_records *r, struct member *m, enum kap_record_kind kind, int64_t from_ns)
 {
     m->kinds[kind].compare_from_ns = KAP_MIN(m->kinds[kind].compare_from_ns, from_ns);
-    m->kinds[kind].compare_at_ns = now(r) + (r->opts.sets[kind].recorded_by_all ? 2 * SETTLE_NS : 0);
+    m->kinds[kind].compare_at_ns = get_mono_time(r) + (r->opts.sets[kind].is_recorded_by_all ? 2 * SETTLE_NS : 0);
 }
 
 static void plan_whole_comparison(const struct kap_records *r, struct member *m)
@@ -98,40 +98,40 @@ static void plan_whole_comparison(const struct kap_records *r, struct member *m)
         plan_comparison(r, m, kind, 0);
 }
 
-static struct member *member_of(struct kap_records *r, const char *id)
+static struct member *find_or_add_member(struct kap_records *r, const char *id)
 {
     for (size_t i = 0; i < r->n; i++)
         if (strcmp(r->members[i].id, id) == 0)
             return &r->members[i];
     KAP_GROW(r->members, r->cap, r->n + 1);
     struct member *m = &r->members[r->n++];
-    *m = (struct member){ .run = 0 };
+    *m = (struct member){ .process_id = 0 };
     memcpy(m->id, id, sizeof m->id);
     for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
-        m->kinds[kind] = (struct exchange){ .sent = r->first[kind], .compare_from_ns = NOTHING };
+        m->kinds[kind] = (struct exchange){ .sent = r->first[kind], .compare_from_ns = NO_COMPARISON };
     return m;
 }
 
 /* Returns the number of members that can be called. */
-static size_t find_members(struct kap_records *r)
+static size_t update_members(struct kap_records *r)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list_reachable(r->peers, ids, KAP_MEMBERS_MAX);
     bool one_has_left = false;
     for (size_t i = 0; i < n; i++)
-        (void)member_of(r, ids[i]);
+        (void)find_or_add_member(r, ids[i]);
     for (struct member *m = r->members; r->n && m < r->members + r->n; m++) {
-        bool is_there = false;
+        bool is_reachable = false;
         for (size_t i = 0; i < n; i++)
-            is_there = is_there || strcmp(ids[i], m->id) == 0;
-        if (is_there && !m->is_there)
+            is_reachable = is_reachable || strcmp(ids[i], m->id) == 0;
+        if (is_reachable && !m->is_reachable)
             plan_whole_comparison(r, m);
-        one_has_left = one_has_left || (m->is_there && !is_there);
-        m->is_there = is_there;
+        one_has_left = one_has_left || (m->is_reachable && !is_reachable);
+        m->is_reachable = is_reachable;
     }
     for (size_t i = 0; one_has_left && i < r->n; i++)
         for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
-            if (!r->opts.sets[kind].recorded_by_all)
+            if (!r->opts.sets[kind].is_recorded_by_all)
                 plan_comparison(r, &r->members[i], kind, kap_clock_wall(r->opts.clock) - RECENT_NS);
     return n;
 }
@@ -150,48 +150,48 @@ static int post_message(struct kap_records *r, const char *member, struct kap_st
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
+    Kap__Rpc__PeerAnswer *response;
     call.kind = KAP__RPC__PEER_CALL__KIND__HTTP;
     call.http = &http;
     http.method = kap_pb(KAP_STR("POST"));
     http.target = kap_pb(KAP_STR(TARGET));
     http.body = kap_pb(message);
-    if (kap_peers_call(r->peers, member, &call, CALL_NS, &answer, err) != KAP_OK)
+    if (kap_peers_call(r->peers, member, &call, CALL_NS, &response, err) != KAP_OK)
         return 0;
-    const int status = answer->http ? (int)answer->http->status : 0;
-    if (answer->http)
-        kap_buf_add(ret, kap_pb_str(answer->http->body));
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    const int status = response->http ? (int)response->http->status : 0;
+    if (response->http)
+        kap_buf_add(ret, kap_pb_str(response->http->body));
+    kap__rpc__peer_answer__free_unpacked(response, NULL);
     return status;
 }
 
 /* False: it has failed, or was not made. */
-static bool call(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
+static bool call_member(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
 {
     struct kap_error err = { 0 };
-    if (now(r) < m->retry_ns || (r->stop_ns && now(r) > r->stop_ns + STOP_NS))
+    if (get_mono_time(r) < m->retry_ns || (r->stop_ns && get_mono_time(r) > r->stop_ns + STOP_NS))
         return false;
     const int status = post_message(r, m->id, kap_buf_str(message), ret, &err);
     if (status == 200)
         return true;
     kap_log(KAP_LOG_DEBUG, "records", "cannot exchange the audit and the history with a member",
             kap_kv_s("member", m->id), kap_kv_i("status", status), kap_kv_s("err", err.msg));
-    m->retry_ns = now(r) + (status != 0 && status != 404 ? ROUND_NS : RETRY_NS);
+    m->retry_ns = get_mono_time(r) + (status != 0 && status != 404 ? ROUND_NS : RETRY_NS);
     return false;
 }
 
-static bool takes_page(const struct kap_records *r, const struct member *m, enum kap_record_kind kind,
+static bool needs_page(const struct kap_records *r, const struct member *m, enum kap_record_kind kind,
                        struct kap_journal_position from)
 {
     const struct kap_journal_position sent = m->kinds[kind].sent;
-    return m->is_there && now(r) >= m->retry_ns && sent.file == from.file && sent.offset == from.offset;
+    return m->is_reachable && get_mono_time(r) >= m->retry_ns && sent.file == from.file && sent.offset == from.offset;
 }
 
 /* Members usually lack the same records. So a page is read once, and goes to all that have come as far as this one. True: more
  * records wait. */
-static bool send_new(struct kap_records *r, struct member *m, enum kap_record_kind kind)
+static bool send_new_records(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
-    for (int i = 0; i < PAGES_A_ROUND && now(r) >= m->retry_ns; i++) {
+    for (int i = 0; i < PAGES_A_ROUND && get_mono_time(r) >= m->retry_ns; i++) {
         KAP_AUTO_BUF struct kap_buf message = { 0 };
         const struct kap_journal_position from = m->kinds[kind].sent;
         struct kap_journal_position to = from;
@@ -200,8 +200,8 @@ static bool send_new(struct kap_records *r, struct member *m, enum kap_record_ki
         const bool is_last = record_page_read(&r->opts.sets[kind], true, (struct record_range){ 0, INT64_MAX }, &to,
                                               &message);
         for (struct member *other = m; other < r->members + r->n; other++) {
-            KAP_AUTO_BUF struct kap_buf answer = { 0 };
-            if (!takes_page(r, other, kind, from) || (message.n > head && !call(r, other, &message, &answer)))
+            KAP_AUTO_BUF struct kap_buf response = { 0 };
+            if (!needs_page(r, other, kind, from) || (message.n > head && !call_member(r, other, &message, &response)))
                 continue;
             other->kinds[kind].sent = to;
             other->kinds[kind].is_served = is_last;
@@ -209,23 +209,23 @@ static bool send_new(struct kap_records *r, struct member *m, enum kap_record_ki
         if (is_last)
             return false;
     }
-    return now(r) >= m->retry_ns;
+    return get_mono_time(r) >= m->retry_ns;
 }
 
-static bool fetch(struct kap_records *r, struct member *m, enum kap_record_kind kind, struct record_range range,
-                  bool own, struct record_keys *known)
+static bool fetch_range(struct kap_records *r, struct member *m, enum kap_record_kind kind, struct record_range range,
+                        bool own, struct record_keys *known)
 {
     struct kap_journal_position position = { 0 };
     for (bool is_last = false; !is_last;) {
-        KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 };
+        KAP_AUTO_BUF struct kap_buf message = { 0 }, response = { 0 };
         begin_message(&message, FETCH, kind);
         kap_add_i64(&message, range.from_ns);
         kap_add_i64(&message, range.to_ns);
         kap_add_i64(&message, own);
         add_position(&message, position);
-        if (r->stop_ns || !call(r, m, &message, &answer))
+        if (r->stop_ns || !call_member(r, m, &message, &response))
             return false;
-        struct kap_reader in = { .in = kap_buf_str(&answer) };
+        struct kap_reader in = { .in = kap_buf_str(&response) };
         is_last = kap_get_i64(&in, "last") != 0;
         position = get_position(&in);
         if (in.bad)
@@ -236,30 +236,30 @@ static bool fetch(struct kap_records *r, struct member *m, enum kap_record_kind 
 }
 
 /* The own keys are collected after the other member has fixed the end of the range, so that none of it is recorded later. */
-static bool compare(struct kap_records *r, struct member *m, enum kap_record_kind kind)
+static bool compare_with_member(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
     const struct kap_record_set *set = &r->opts.sets[kind];
-    KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 }, ours = { 0 };
+    KAP_AUTO_BUF struct kap_buf message = { 0 }, response = { 0 }, ours = { 0 };
     KAP_AUTO(record_keys_done) struct record_keys known = { 0 };
     KAP_AUTO_FREE struct record_range *ranges = NULL;
     const int64_t from_ns = KAP_MAX(m->kinds[kind].compare_from_ns, kap_journal_horizon(set->copies));
     begin_message(&message, DIGEST, kind);
     kap_buf_addn(&message, r->opts.self, KAP_UUID_LEN);
-    kap_add_i64(&message, (int64_t)r->run);
+    kap_add_i64(&message, (int64_t)r->process_id);
     kap_add_i64(&message, from_ns);
-    if (!call(r, m, &message, &answer))
+    if (!call_member(r, m, &message, &response))
         return false;
-    struct kap_reader in = { .in = kap_buf_str(&answer) };
+    struct kap_reader in = { .in = kap_buf_str(&response) };
     const int64_t to_ns = kap_get_i64(&in, "end");
     if (in.bad || in.in.n == 0)
         return !in.bad;
-    if (set->settle)
-        set->settle(set->ctx);
-    record_digest(set, (struct record_range){ from_ns, INT64_MAX }, &ours, &known);
-    const size_t n = record_differences(kap_buf_str(&ours), in.in, &ranges);
+    if (set->write_pending)
+        set->write_pending(set->ctx);
+    record_make_digest(set, (struct record_range){ from_ns, INT64_MAX }, &ours, &known);
+    const size_t n = record_compare_digests(kap_buf_str(&ours), in.in, &ranges);
     for (size_t i = 0; i < n; i++) {
         const struct record_range range = { KAP_MAX(ranges[i].from_ns, from_ns), KAP_MIN(ranges[i].to_ns, to_ns) };
-        if (!fetch(r, m, kind, range, true, &known) || !fetch(r, m, kind, range, false, &known))
+        if (!fetch_range(r, m, kind, range, true, &known) || !fetch_range(r, m, kind, range, false, &known))
             return false;
     }
     return true;
@@ -267,20 +267,21 @@ static bool compare(struct kap_records *r, struct member *m, enum kap_record_kin
 
 /* --- the rounds --- */
 
-static void take_arrivals(struct kap_records *r)
+static void process_inbox(struct kap_records *r)
 {
     kap_lock(&r->lock);
-    struct arrival *a = KAP_STEAL(r->inbox);
+    struct inbox_item *a = KAP_STEAL(r->inbox);
     r->inbox_end = &r->inbox;
     r->inbox_bytes = 0;
     kap_unlock(&r->lock);
     while (a) {
-        struct arrival *next = a->next;
+        struct inbox_item *next = a->next;
         if (a->page.n) {
             record_page_store(&r->opts.sets[a->kind], kap_buf_str(&a->page), NULL);
-        } else if (member_of(r, a->member)->run != a->run) { /* it may have started too fast to be missed */
-            member_of(r, a->member)->run = a->run;
-            plan_whole_comparison(r, member_of(r, a->member));
+        } else if (find_or_add_member(r, a->member)->process_id !=
+                   a->process_id) { /* it may have started too fast to be missed */
+            find_or_add_member(r, a->member)->process_id = a->process_id;
+            plan_whole_comparison(r, find_or_add_member(r, a->member));
         }
         kap_buf_done(&a->page);
         kap_free(a);
@@ -288,7 +289,7 @@ static void take_arrivals(struct kap_records *r)
     }
 }
 
-static void expire(const struct kap_records *r)
+static void expire_journals(const struct kap_records *r)
 {
     for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++) {
         struct kap_journal *const both[] = { s->own, s->copies };
@@ -304,9 +305,9 @@ static bool send_to_all(struct kap_records *r)
 {
     bool more = false;
     for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++) {
-        for (size_t i = 0; r->opts.sets[kind].own && !r->opts.sets[kind].recorded_by_all && i < r->n; i++) {
+        for (size_t i = 0; r->opts.sets[kind].own && !r->opts.sets[kind].is_recorded_by_all && i < r->n; i++) {
             struct member *m = &r->members[i];
-            more |= m->is_there && !m->kinds[kind].is_served && send_new(r, m, kind);
+            more |= m->is_reachable && !m->kinds[kind].is_served && send_new_records(r, m, kind);
             m->kinds[kind].is_served = false;
         }
     }
@@ -318,9 +319,9 @@ static void compare_with_all(struct kap_records *r)
     for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++) {
         for (size_t i = 0; r->opts.sets[kind].own && i < r->n && !r->stop_ns; i++) {
             struct exchange *e = &r->members[i].kinds[kind];
-            if (r->members[i].is_there && e->compare_from_ns != NOTHING && now(r) >= e->compare_at_ns &&
-                compare(r, &r->members[i], kind))
-                e->compare_from_ns = NOTHING;
+            if (r->members[i].is_reachable && e->compare_from_ns != NO_COMPARISON &&
+                get_mono_time(r) >= e->compare_at_ns && compare_with_member(r, &r->members[i], kind))
+                e->compare_from_ns = NO_COMPARISON;
         }
     }
 }
@@ -328,21 +329,21 @@ static void compare_with_all(struct kap_records *r)
 static int64_t run_round(void *ctx)
 {
     struct kap_records *r = ctx;
-    const size_t others = find_members(r);
-    take_arrivals(r);
+    const size_t others = update_members(r);
+    process_inbox(r);
     const bool more = send_to_all(r);
     compare_with_all(r);
-    expire(r);
+    expire_journals(r);
     return more ? 0 : others ? ROUND_NS : ALONE_NS;
 }
 
 static void run_last_round(struct kap_records *r)
 {
-    take_arrivals(r);
+    process_inbox(r);
     for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++)
-        if (s->own && s->settle)
-            s->settle(s->ctx);
-    (void)find_members(r);
+        if (s->own && s->write_pending)
+            s->write_pending(s->ctx);
+    (void)update_members(r);
     while (send_to_all(r))
         continue;
 }
@@ -356,17 +357,17 @@ void kap_records_wake(struct kap_records *r)
 /* --- the side that answers --- */
 
 /* Takes `a`. False: too much waits, or the server stops. */
-static bool arrive(struct kap_records *r, struct arrival *a)
+static bool add_to_inbox(struct kap_records *r, struct inbox_item *a)
 {
     kap_lock(&r->lock);
-    const bool has_room = r->inbox_bytes < INBOX_BYTES && !r->stop_ns;
-    if (has_room) {
+    const bool has_space = r->inbox_bytes < INBOX_BYTES && !r->stop_ns;
+    if (has_space) {
         r->inbox_bytes += sizeof *a + a->page.n;
         *r->inbox_end = a;
         r->inbox_end = &a->next;
     }
     kap_unlock(&r->lock);
-    if (has_room) {
+    if (has_space) {
         kap_records_wake(r);
         return true;
     }
@@ -375,48 +376,49 @@ static bool arrive(struct kap_records *r, struct arrival *a)
     return false;
 }
 
-static bool take_page(struct kap_records *r, enum kap_record_kind kind, struct kap_str page)
+static bool queue_page(struct kap_records *r, enum kap_record_kind kind, struct kap_str page)
 {
     if (page.n == 0 || !r->opts.sets[kind].own)
         return true;
-    struct arrival *a = KAP_NEW(struct arrival);
+    struct inbox_item *a = KAP_NEW(struct inbox_item);
     a->kind = kind;
     kap_buf_add(&a->page, page);
-    return arrive(r, a);
+    return add_to_inbox(r, a);
 }
 
-void kap_records_take(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record)
+void kap_records_receive(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record)
 {
     KAP_AUTO_BUF struct kap_buf page = { 0 };
     record_page_add(&page, time_ns, record);
     if (r)
-        (void)take_page(r, kind, kap_buf_str(&page));
+        (void)queue_page(r, kind, kap_buf_str(&page));
 }
 
-static int answer_digest(struct kap_records *r, const struct kap_record_set *set, struct kap_reader *in,
+static int handle_digest(struct kap_records *r, const struct kap_record_set *set, struct kap_reader *in,
                          struct kap_buf *out)
 {
     const struct kap_str member = kap_strn(in->in.p, KAP_MIN(in->in.n, (size_t)KAP_UUID_LEN));
     in->in = kap_strn(in->in.p + member.n, in->in.n - member.n);
-    const uint64_t run = (uint64_t)kap_get_i64(in, "run");
-    const struct record_range range = { kap_get_i64(in, "from"),
-                                        set->recorded_by_all ? kap_clock_wall(r->opts.clock) - SETTLE_NS : INT64_MAX };
+    const uint64_t process_id = (uint64_t)kap_get_i64(in, "run");
+    const struct record_range range = { kap_get_i64(in, "from"), set->is_recorded_by_all
+                                                                     ? kap_clock_wall(r->opts.clock) - SETTLE_NS
+                                                                     : INT64_MAX };
     if (in->bad || !kap_uuid_valid(member))
         return 400;
-    struct arrival *a = KAP_NEW(struct arrival);
+    struct inbox_item *a = KAP_NEW(struct inbox_item);
     memcpy(a->member, member.p, member.n);
-    a->run = run;
-    if (!arrive(r, a))
+    a->process_id = process_id;
+    if (!add_to_inbox(r, a))
         return 503;
     kap_add_i64(out, range.to_ns);
-    if (set->own && set->settle)
-        set->settle(set->ctx);
+    if (set->own && set->write_pending)
+        set->write_pending(set->ctx);
     if (set->own)
-        record_digest(set, range, out, NULL);
+        record_make_digest(set, range, out, NULL);
     return 200;
 }
 
-static int answer_fetch(const struct kap_record_set *set, struct kap_reader *in, struct kap_buf *out)
+static int handle_fetch(const struct kap_record_set *set, struct kap_reader *in, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf page = { 0 };
     struct record_range range = { .from_ns = kap_get_i64(in, "from") };
@@ -431,16 +433,16 @@ static int answer_fetch(const struct kap_record_set *set, struct kap_reader *in,
     return 200;
 }
 
-int kap_records_answer_message(struct kap_records *r, struct kap_str message, struct kap_buf *out)
+int kap_records_handle_message(struct kap_records *r, struct kap_str message, struct kap_buf *out)
 {
     struct kap_reader in = { .in = message };
     const uint8_t type = kap_get_byte(&in, "type"), kind = kap_get_byte(&in, "kind");
     if (kind >= KAP_RECORD_KINDS)
         return 400;
     switch (type) {
-    case PAGE: return take_page(r, kind, in.in) ? 200 : 503;
-    case DIGEST: return answer_digest(r, &r->opts.sets[kind], &in, out);
-    case FETCH: return answer_fetch(&r->opts.sets[kind], &in, out);
+    case PAGE: return queue_page(r, kind, in.in) ? 200 : 503;
+    case DIGEST: return handle_digest(r, &r->opts.sets[kind], &in, out);
+    case FETCH: return handle_fetch(&r->opts.sets[kind], &in, out);
     default: return 400;
     }
 }
@@ -451,7 +453,7 @@ struct kap_records *kap_records_new(const struct kap_records_options *options)
 {
     struct kap_records *r = KAP_NEW(struct kap_records);
     r->opts = *options;
-    r->run = kap_random_system_seed() | 1;
+    r->process_id = kap_random_system_seed() | 1;
     r->inbox_end = &r->inbox;
     for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
         if (options->sets[kind].own)
@@ -470,7 +472,7 @@ void kap_records_stop(struct kap_records *r)
 {
     if (!r)
         return;
-    r->stop_ns = KAP_MAX(now(r), (int64_t)1);
+    r->stop_ns = KAP_MAX(get_mono_time(r), (int64_t)1);
     if (kap_timer_stop(&r->timer))
         run_last_round(r);
 }
@@ -480,7 +482,7 @@ void kap_records_free(struct kap_records *r)
     if (!r)
         return;
     kap_records_stop(r);
-    take_arrivals(r);
+    process_inbox(r);
     kap_mutex_destroy(&r->lock);
     kap_free(r->members);
     kap_free(r);

@@ -21,7 +21,7 @@ struct kap_records_options {
 struct kap_records *kap_records_new(const struct kap_records_options *options);
 void kap_records_start(struct kap_records *r, struct kap_peers *peers);
 /* Appends the response to a message of another member, and returns its HTTP status. */
-int kap_records_answer_message(struct kap_records *r, struct kap_str message, struct kap_buf *out);
+int kap_records_handle_message(struct kap_records *r, struct kap_str message, struct kap_buf *out);
 /* Sends the remaining records to the members that answer. NULL is fine, here and below. */
 void kap_records_stop(struct kap_records *r);
 void kap_records_free(struct kap_records *r);
@@ -29,6 +29,6 @@ void kap_records_free(struct kap_records *r);
 /* The members have changed, or a record should be sent at once. Others are sent within a second. */
 void kap_records_wake(struct kap_records *r);
 /* Stores a record of another member, unless it is known. */
-void kap_records_take(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record);
+void kap_records_receive(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/timeouts.h"
 #include "protocol/replicated_log/calls.h"
 
-#define CANCEL_NS (100 * KAP_MS) /* between two looks at kap_shared_call_spec.cancel */
+#define CANCEL_POLL_NS (100 * KAP_MS) /* between two looks at kap_shared_call_spec.cancel */
 
 struct kap_shared_calls {
     struct kap_shared_calls_options opts;
@@ -16,64 +16,64 @@ struct kap_shared_calls {
 struct kap_shared_call {
     struct kap_replog_call base;
     struct kap_shared_calls *s;
-    pthread_cond_t answered;
-    enum kap_shared_call_outcome end; /* KAP_SHARED_CALL_CANCELLED until the answer */
-    void (*is_ready)(void *ctx);      /* NULL: it was called, or is not wanted any more */
+    pthread_cond_t decided;
+    enum kap_shared_call_outcome outcome; /* KAP_SHARED_CALL_CANCELLED until the answer */
+    void (*is_ready)(void *ctx);          /* NULL: it was called, or is not wanted any more */
     void *ready_ctx;
-    int64_t asked_ns, took_ns;
+    int64_t began_ns, took_ns;
     bool was_made;
     bool is_local; /* The server has no cluster, and the loop does not know the call. */
 };
 
 /* --- on the loop --- */
 
-static void on_answer(struct kap_replog_call *base, bool is_known)
+static void on_decision(struct kap_replog_call *base, bool is_known)
 {
     struct kap_shared_call *c = (struct kap_shared_call *)(void *)base;
     kap_lock(&c->s->lock);
-    c->end = is_known ? KAP_SHARED_CALL_KNOWN : KAP_SHARED_CALL_RAN;
+    c->outcome = is_known ? KAP_SHARED_CALL_KNOWN : KAP_SHARED_CALL_RAN;
     if (c->is_ready)
         c->is_ready(c->ready_ctx);
     c->is_ready = NULL;
     kap_unlock(&c->s->lock);
-    pthread_cond_signal(&c->answered);
+    pthread_cond_signal(&c->decided);
 }
 
 static void begin_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_begin_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
-    if (!c->base.is_answered) /* The leader's assignment to itself can share a message with the response. */
-        kap_alerts_touch(c->s->opts.alerts);
+    kap_replog_begin_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
+    if (!c->base.is_decided) /* The leader's assignment to itself can share a message with the response. */
+        kap_alerts_schedule_work(c->s->opts.alerts);
 }
 
 static void confirm_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_confirm_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
-    kap_alerts_touch(c->s->opts.alerts);
+    kap_replog_confirm_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
+    kap_alerts_schedule_work(c->s->opts.alerts);
 }
 
 static void pass_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_pass_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->took_ns);
-    kap_alerts_touch(c->s->opts.alerts);
+    kap_replog_release_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base, c->took_ns);
+    kap_alerts_schedule_work(c->s->opts.alerts);
 }
 
 static void free_call(struct kap_shared_call *c)
 {
     kap_buf_done(&c->base.response.data);
-    pthread_cond_destroy(&c->answered);
+    pthread_cond_destroy(&c->decided);
     kap_free(c);
 }
 
 static void end_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_end_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->was_made);
-    if (c->end != KAP_SHARED_CALL_KNOWN)
-        kap_alerts_touch(c->s->opts.alerts);
+    kap_replog_end_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base, c->was_made);
+    if (c->outcome != KAP_SHARED_CALL_KNOWN)
+        kap_alerts_schedule_work(c->s->opts.alerts);
     free_call(c);
 }
 
@@ -86,25 +86,26 @@ static struct kap_shared_call *call_new(struct kap_shared_calls *s, const struct
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, work->name);
     struct kap_shared_call *c = KAP_NEW(struct kap_shared_call);
-    *c = (struct kap_shared_call){ .base = { kap_str_hash(kap_buf_str(&name)), work->caller, work->most_ns, on_answer },
+    *c = (struct kap_shared_call){ .base = { kap_str_hash(kap_buf_str(&name)), work->caller, work->most_ns,
+                                             on_decision },
                                    .s = s,
-                                   .end = KAP_SHARED_CALL_CANCELLED };
+                                   .outcome = KAP_SHARED_CALL_CANCELLED };
     c->base.yields = work->yields;
     c->base.is_of_leader = work->is_of_leader;
-    c->asked_ns = kap_clock_mono(&kap_clock_system);
-    pthread_cond_init(&c->answered, NULL);
+    c->began_ns = kap_clock_mono(&kap_clock_system);
+    pthread_cond_init(&c->decided, NULL);
     return c;
 }
 
-static enum kap_shared_call_outcome await_answer(struct kap_shared_call *c, const _Atomic bool *cancel)
+static enum kap_shared_call_outcome await_decision(struct kap_shared_call *c, const _Atomic bool *cancel)
 {
     kap_lock(&c->s->lock);
-    while (c->end == KAP_SHARED_CALL_CANCELLED && !(cancel && *cancel))
-        (void)kap_cond_wait_for(&c->answered, &c->s->lock, CANCEL_NS);
-    const enum kap_shared_call_outcome end = c->end;
+    while (c->outcome == KAP_SHARED_CALL_CANCELLED && !(cancel && *cancel))
+        (void)kap_cond_wait_for(&c->decided, &c->s->lock, CANCEL_POLL_NS);
+    const enum kap_shared_call_outcome outcome = c->outcome;
     c->is_ready = NULL;
     kap_unlock(&c->s->lock);
-    return end;
+    return outcome;
 }
 
 /* KAP_SHARED_CALL_RAN: no other replica has taken the call, which has the result of this one again. */
@@ -112,15 +113,15 @@ static enum kap_shared_call_outcome leave_to_others(struct kap_shared_call *c, c
 {
     struct kap_shared_call_result own = c->base.response;
     c->base.response = (struct kap_shared_call_result){ 0 };
-    c->end = KAP_SHARED_CALL_CANCELLED;
+    c->outcome = KAP_SHARED_CALL_CANCELLED;
     kap_loop_post(c->s->opts.loop, pass_call, c);
-    const enum kap_shared_call_outcome end = await_answer(c, work->cancel);
-    c->was_made &= end == KAP_SHARED_CALL_RAN;
-    if (end == KAP_SHARED_CALL_RAN)
+    const enum kap_shared_call_outcome outcome = await_decision(c, work->cancel);
+    c->was_made &= outcome == KAP_SHARED_CALL_RAN;
+    if (outcome == KAP_SHARED_CALL_RAN)
         c->base.response = own;
     else
         kap_buf_done(&own.data);
-    return end;
+    return outcome;
 }
 
 /* Another member may have repeated a call that took long, as when this one was suspended. Its result counts then. */
@@ -133,13 +134,13 @@ static enum kap_shared_call_outcome make_call(struct kap_shared_call *c, const s
     c->took_ns = kap_clock_mono(&kap_clock_system) - began_ns;
     if (result->is_unreached && !c->base.was_released)
         return leave_to_others(c, work);
-    if (!c->was_made || result->data.n || result->data.failed || began_ns + c->took_ns - c->asked_ns < KAP_SILENCE_NS)
+    if (!c->was_made || result->data.n || result->data.failed || began_ns + c->took_ns - c->began_ns < KAP_SILENCE_NS)
         return KAP_SHARED_CALL_RAN;
     const int64_t own_code = result->code;
-    c->end = KAP_SHARED_CALL_CANCELLED;
+    c->outcome = KAP_SHARED_CALL_CANCELLED;
     kap_loop_post(c->s->opts.loop, confirm_call, c);
-    return await_answer(c, work->cancel) == KAP_SHARED_CALL_KNOWN && result->code != own_code ? KAP_SHARED_CALL_KNOWN
-                                                                                              : KAP_SHARED_CALL_RAN;
+    return await_decision(c, work->cancel) == KAP_SHARED_CALL_KNOWN && result->code != own_code ? KAP_SHARED_CALL_KNOWN
+                                                                                                : KAP_SHARED_CALL_RAN;
 }
 
 struct kap_shared_call *kap_shared_call_begin(struct kap_shared_calls *s, const struct kap_shared_call_spec *work,
@@ -151,7 +152,7 @@ struct kap_shared_call *kap_shared_call_begin(struct kap_shared_calls *s, const 
     c->ready_ctx = ctx;
     c->is_local = kap_peers_list(s->opts.peers, &other, 1) == 0;
     if (c->is_local)
-        on_answer(&c->base, false);
+        on_decision(&c->base, false);
     else
         kap_loop_post(s->opts.loop, begin_call, c);
     return c;
@@ -160,23 +161,24 @@ struct kap_shared_call *kap_shared_call_begin(struct kap_shared_calls *s, const 
 enum kap_shared_call_outcome kap_shared_call_finish(struct kap_shared_call *c, const struct kap_shared_call_spec *work,
                                                     struct kap_shared_call_result *ret)
 {
-    enum kap_shared_call_outcome end = await_answer(c, work->cancel);
-    if (end == KAP_SHARED_CALL_RAN && ((work->cancel && *work->cancel) || kap_cluster_ends_tasks(c->s->opts.cluster)))
-        end = KAP_SHARED_CALL_CANCELLED;
+    enum kap_shared_call_outcome outcome = await_decision(c, work->cancel);
+    if (outcome == KAP_SHARED_CALL_RAN &&
+        ((work->cancel && *work->cancel) || kap_cluster_is_disabling_tasks(c->s->opts.cluster)))
+        outcome = KAP_SHARED_CALL_CANCELLED;
     if (c->is_local) {
-        if (end == KAP_SHARED_CALL_RAN)
+        if (outcome == KAP_SHARED_CALL_RAN)
             (void)work->run(work->ctx, NULL);
         free_call(c);
-        return end;
+        return outcome;
     }
-    if (end == KAP_SHARED_CALL_RAN)
-        end = make_call(c, work);
-    if (end == KAP_SHARED_CALL_KNOWN) {
+    if (outcome == KAP_SHARED_CALL_RAN)
+        outcome = make_call(c, work);
+    if (outcome == KAP_SHARED_CALL_KNOWN) {
         *ret = c->base.response;
         c->base.response.data = (struct kap_buf){ 0 };
     }
     kap_loop_post(c->s->opts.loop, end_call, c);
-    return end;
+    return outcome;
 }
 
 enum kap_shared_call_outcome kap_shared_call_run(struct kap_shared_calls *s, const struct kap_shared_call_spec *work,
@@ -187,23 +189,23 @@ enum kap_shared_call_outcome kap_shared_call_run(struct kap_shared_calls *s, con
 
 /* --- work without a result --- */
 
-static bool is_reached(const struct kap_shared_calls *s, const char *member)
+static bool is_reachable(const struct kap_shared_calls *s, const char *member)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(s->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
         if (strcmp(peers[i].id, member) == 0)
-            return peers[i].lives && peers[i].linked;
+            return peers[i].is_alive && peers[i].is_linked;
     return false;
 }
 
 bool kap_shared_calls_is_first(struct kap_shared_calls *s, struct kap_str name)
 {
     uint32_t order[KAP_MEMBERS_MAX];
-    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
+    const struct kap_placement p = kap_cluster_get_placement(s->opts.cluster);
     const size_t n = kap_placement_rank(&p, name, order);
     for (size_t i = 0; i < n && strcmp(p.members[order[i]], s->opts.self) != 0; i++)
-        if (is_reached(s, p.members[order[i]]))
+        if (is_reachable(s, p.members[order[i]]))
             return false;
     return true;
 }

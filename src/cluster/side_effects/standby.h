@@ -29,18 +29,18 @@ void kap_standby_service_stop(struct kap_standby_service *s);
 void kap_standby_service_free(struct kap_standby_service *s); /* after the InfluxDB; NULL is fine */
 
 /* Takes points to InfluxDB, or holds them. `task`: whose they are; `single`: no other member makes them; `flush_ns`: so much later the other copies may send them. Any thread. */
-enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool single,
+enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool is_single,
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err);
 void kap_standby_service_members_changed(struct kap_standby_service *s);                     /* any thread */
 void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_replog_side side); /* any thread */
 /* Without a majority, a request of `httpPost` also waits until its endpoint has been reachable for that long. False: the endpoint
  * is not reached, or the request is cancelled. On the request's thread. */
 struct kap_http_request;
-bool kap_standby_service_clear_request(struct kap_standby_service *s, const struct kap_http_request *req);
+bool kap_standby_service_admit_request(struct kap_standby_service *s, const struct kap_http_request *req);
 /* The task has stopped, and takes the state of the winner of a partition. Drops its doubted points. Any thread. */
 void kap_standby_service_retract(struct kap_standby_service *s, struct kap_str task);
 /* A state lacks the points that wait for InfluxDB, and its taker may soon be the only replica. So those that are held here are
  * written, and are on disk when this returns. Any thread but the loop's. */
-void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str task);
+void kap_standby_service_flush_task(struct kap_standby_service *s, struct kap_str task);
 
 #endif

@@ -13,78 +13,80 @@
 
 /* --- tasks that leave --- */
 
-bool kap_transfer_gives(struct kap_transfer *h, struct kap_str id)
+bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id)
 {
     struct kap_peer peers[1];
     kap_lock(&h->lock);
-    const bool goes = h->running && !h->stopping;
+    const bool is_active = h->is_running && !h->is_stopping;
     kap_unlock(&h->lock);
-    return goes && kap_peers_list(h->opts.peers, peers, 1) > 0;
+    return is_active && kap_peers_list(h->opts.peers, peers, 1) > 0;
 }
 
-struct leaver {
-    struct waiting_task as_asked; /* ID and run. It comes first, as ask_taker() casts its address. */
-    size_t takers;                /* members that are to run it, and do */
+struct leaving_task {
+    struct waiting_task task; /* ID and run. It comes first, as count_successors() casts its address. */
+    size_t successors;        /* members that are to run it, and do */
 };
 
-struct leavers {
-    struct leaver *v;
+struct leaving_tasks {
+    struct leaving_task *v;
     size_t n, cap;
 };
 
-static void note_leaver(void *ctx, const struct kap_task_input *in)
+static void collect_leaving_task(void *ctx, const struct kap_task_input *in)
 {
-    struct leavers *l = ctx;
-    if (in->presence != KAP_TASK_LEAVING)
+    struct leaving_tasks *l = ctx;
+    if (in->status != KAP_TASK_LEAVING)
         return;
     KAP_GROW(l->v, l->cap, l->n + 1);
-    l->v[l->n++] = (struct leaver){ .as_asked = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
+    l->v[l->n++] = (struct leaving_task){ .task = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
 }
 
 /* One call names many tasks: with a round trip for each, a stop would exceed its time limit where members are far apart.
  * A member that was away may still run a task with an old state, and may not know yet that it has left the view. */
-static void ask_taker(struct kap_transfer *h, const struct kap_placement *p, const char *member, struct leavers *l)
+static void count_successors(struct kap_transfer *h, const struct kap_placement *p, const char *member,
+                             struct leaving_tasks *l)
 {
-    KAP_AUTO_FREE struct waiting_task **asked = KAP_ARRAY(struct waiting_task *, l->n);
-    KAP_AUTO_FREE struct presence *presences = KAP_ARRAY(struct presence, l->n);
+    KAP_AUTO_FREE struct waiting_task **placed = KAP_ARRAY(struct waiting_task *, l->n);
+    KAP_AUTO_FREE struct replica_report *reports = KAP_ARRAY(struct replica_report, l->n);
     size_t n = 0;
     for (size_t i = 0; i < l->n; i++)
-        if (kap_placement_runs(p, kap_str(l->v[i].as_asked.id), kap_str(member)))
-            asked[n++] = &l->v[i].as_asked;
-    if (!h->opts.feed.in_step(h->opts.feed.ctx, kap_str(member)) ||
-        !transfer_who(h, member, asked, n, TRANSFER_CALL_NS, presences))
+        if (kap_placement_is_replica(p, kap_str(l->v[i].task.id), kap_str(member)))
+            placed[n++] = &l->v[i].task;
+    if (!h->opts.feed.is_in_sync(h->opts.feed.ctx, kap_str(member)) ||
+        !transfer_request_status(h, member, placed, n, TRANSFER_CALL_NS, reports))
         return;
     for (size_t i = 0; i < n; i++)
-        ((struct leaver *)asked[i])->takers += presences[i].presence == KAP_TASK_PRESENT && presences[i].in_step;
+        ((struct leaving_task *)placed[i])->successors += reports[i].status == KAP_TASK_PRESENT &&
+                                                          reports[i].is_in_sync;
 }
 
-static bool keeps_copy(const struct kap_transfer *h, struct kap_str task)
+static bool keeps_checkpoint(const struct kap_transfer *h, struct kap_str task)
 {
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
     uint32_t keepers[KAP_MEMBERS_MAX];
-    for (size_t i = kap_placement_keepers(&p, task, keepers); i-- > 0;)
+    for (size_t i = kap_placement_list_keepers(&p, task, keepers); i-- > 0;)
         if (kap_cluster_is_self(h->opts.cluster, kap_str(p.members[keepers[i]])))
             return true;
     return false;
 }
 
 /* Returns how many have not been taken yet: by all that are to run them, or by `any` of them. */
-static size_t release(struct kap_transfer *h, bool let_go, bool any)
+static size_t check_leaving_tasks(struct kap_transfer *h, bool stops_moved, bool any)
 {
-    struct leavers l = { 0 };
+    struct leaving_tasks l = { 0 };
     size_t left = 0;
-    kap_tasks_each_moving(h->tasks, note_leaver, &l);
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    kap_tasks_each_moving(h->tasks, collect_leaving_task, &l);
+    const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
     for (size_t i = 0; i < p.n && l.n > 0; i++)
-        ask_taker(h, &p, p.members[i], &l);
+        count_successors(h, &p, p.members[i], &l);
     for (size_t i = 0; i < l.n; i++) {
-        const bool is_taken = l.v[i].takers > 0 && (any || l.v[i].takers == kap_placement_copies(&p));
-        if (let_go && is_taken) {
-            kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].as_asked.id));
-            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id), keeps_copy(h, kap_str(l.v[i].as_asked.id)));
+        const bool has_moved = l.v[i].successors > 0 && (any || l.v[i].successors == kap_placement_count_replicas(&p));
+        if (stops_moved && has_moved) {
+            kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].task.id));
+            kap_tasks_release_replica(h->tasks, kap_str(l.v[i].task.id), keeps_checkpoint(h, kap_str(l.v[i].task.id)));
         }
-        left += !is_taken;
-        kap_free(l.v[i].as_asked.id);
+        left += !has_moved;
+        kap_free(l.v[i].task.id);
     }
     kap_free(l.v);
     kap_lock(&h->lock);
@@ -115,20 +117,20 @@ static void report_leaving(struct kap_transfer *h, bool leaves)
     call.kind = KAP__RPC__PEER_CALL__KIND__LEAVING;
     call.leaving = leaves;
     for (size_t i = 0; i < n; i++) {
-        Kap__Rpc__PeerAnswer *answer;
+        Kap__Rpc__PeerAnswer *response;
         struct kap_error err;
-        if (peers[i].lives && peers[i].linked &&
-            kap_peers_call(h->opts.peers, peers[i].id, &call, 1 * KAP_S, &answer, &err) == KAP_OK)
-            kap__rpc__peer_answer__free_unpacked(answer, NULL);
+        if (peers[i].is_alive && peers[i].is_linked &&
+            kap_peers_call(h->opts.peers, peers[i].id, &call, 1 * KAP_S, &response, &err) == KAP_OK)
+            kap__rpc__peer_answer__free_unpacked(response, NULL);
     }
 }
 
-bool transfer_somebody_stays(struct kap_transfer *h)
+bool transfer_reaches_other_member(struct kap_transfer *h)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
-        if (peers[i].lives && peers[i].linked)
+        if (peers[i].is_alive && peers[i].is_linked)
             return true;
     return false;
 }
@@ -142,21 +144,21 @@ struct task_count {
 static void count_placed_elsewhere(void *ctx, const struct kap_task_input *in)
 {
     struct task_count *c = ctx;
-    c->n += in->presence == KAP_TASK_PRESENT && !kap_cluster_places(c->h->opts.cluster, in->id);
+    c->n += in->status == KAP_TASK_PRESENT && !kap_cluster_is_placed_here(c->h->opts.cluster, in->id);
 }
 
 /* A member may have started a moment ago, or its connection may be opened anew after a partition. */
-static bool meets_successor(struct kap_transfer *h)
+static bool await_successor(struct kap_transfer *h)
 {
-    kap_peers_meet(h->opts.peers);
-    return transfer_somebody_stays(h);
+    kap_peers_await_links(h->opts.peers);
+    return transfer_reaches_other_member(h);
 }
 
 static void count_starting(void *ctx, const struct kap_task_input *in)
 {
     struct task_count *c = ctx;
-    const struct kap_task_here here = kap_tasks_here(c->h->tasks, in->id);
-    c->n += here.presence == KAP_TASK_AWAITING_STATE || here.starts;
+    const struct kap_task_replica here = kap_tasks_get_replica(c->h->tasks, in->id);
+    c->n += here.status == KAP_TASK_AWAITING_STATE || here.is_starting;
 }
 
 /* Only a task that runs can be handed over. After a restart of all members, one that does not run yet may have its newest state here.
@@ -167,8 +169,8 @@ static void await_starts(struct kap_transfer *h)
     for (;;) {
         struct task_count starting = { .h = h };
         kap_tasks_each_enabled(h->tasks, count_starting, &starting);
-        const int64_t limit_ns = transfer_somebody_stays(h) ? KAP_START_LEAD_NS + LAG_NS : KAP_SILENCE_NS;
-        if (starting.n == 0 || transfer_now(h) - began_ns > limit_ns || !transfer_pass(h, 50 * KAP_MS))
+        const int64_t limit_ns = transfer_reaches_other_member(h) ? KAP_START_LEAD_NS + LAG_NS : KAP_SILENCE_NS;
+        if (starting.n == 0 || transfer_now(h) - began_ns > limit_ns || !transfer_sleep(h, 50 * KAP_MS))
             return;
     }
 }
@@ -179,26 +181,26 @@ void kap_transfer_leave(struct kap_transfer *h, int64_t timeout_ns)
     if (!h->tasks || kap_peers_list(h->opts.peers, &other, 1) == 0)
         return;
     await_starts(h);
-    if (!meets_successor(h))
+    if (!await_successor(h))
         return;
     const int64_t until = transfer_now(h) + timeout_ns;
     kap_lock(&h->lock);
-    h->leaving = true;
+    h->is_leaving = true;
     h->leaving_until_ns = until + LEAVE_AGAIN_NS;
     kap_unlock(&h->lock);
     report_leaving(h, true);
-    while (transfer_now(h) < until && (transfer_somebody_stays(h) || meets_successor(h))) {
+    while (transfer_now(h) < until && (transfer_reaches_other_member(h) || await_successor(h))) {
         struct task_count pending = { .h = h };
         kap_tasks_each_enabled(h->tasks, count_placed_elsewhere, &pending);
-        if (pending.n == 0 && release(h, false, true) == 0)
+        if (pending.n == 0 && check_leaving_tasks(h, false, true) == 0)
             return;
-        if (!transfer_pass(h, 50 * KAP_MS))
+        if (!transfer_sleep(h, 50 * KAP_MS))
             return;
     }
 }
 
-static enum kap_status peer_leaves(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+static enum kap_status handle_leaving(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                      struct kap_arena *arena, Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
     struct kap_transfer *h = ctx;
     struct leave_call c = { .cluster = h->opts.cluster, .leaves = call->leaving };
@@ -209,19 +211,19 @@ static enum kap_status peer_leaves(void *ctx, struct kap_str from, const Kap__Rp
 /* --- clients of a member that is removed ---
  * What they write reaches no task any more: they are to turn to other members, until tasks run here again. */
 
-void kap_transfer_was_removed(struct kap_transfer *h)
+void kap_transfer_on_removed(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
     h->refuses_until_ns = transfer_now(h) + LEAVE_AGAIN_NS;
     kap_unlock(&h->lock);
-    h->opts.feed.refuse(h->opts.feed.ctx, true);
+    h->opts.feed.set_refusing_clients(h->opts.feed.ctx, true);
 }
 
 /* A removed member disables its tasks. Those that it has not disabled yet run, but are not placed here. */
 static void count_placed_here(void *ctx, const struct kap_task_input *in)
 {
     struct task_count *c = ctx;
-    c->n += in->presence == KAP_TASK_PRESENT && kap_cluster_places(c->h->opts.cluster, in->id);
+    c->n += in->status == KAP_TASK_PRESENT && kap_cluster_is_placed_here(c->h->opts.cluster, in->id);
 }
 
 static bool runs_tasks(struct kap_transfer *h)
@@ -231,7 +233,7 @@ static bool runs_tasks(struct kap_transfer *h)
     return running.n > 0;
 }
 
-static void see_to_clients(struct kap_transfer *h, bool alone)
+static void update_client_refusal(struct kap_transfer *h, bool alone)
 {
     kap_lock(&h->lock);
     const int64_t until_ns = h->refuses_until_ns;
@@ -242,17 +244,18 @@ static void see_to_clients(struct kap_transfer *h, bool alone)
     kap_lock(&h->lock);
     h->refuses_until_ns = 0;
     kap_unlock(&h->lock);
-    h->opts.feed.refuse(h->opts.feed.ctx, false);
+    h->opts.feed.set_refusing_clients(h->opts.feed.ctx, false);
 }
 
-static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+static enum kap_status handle_leave_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                            struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
+                                            struct kap_error *err)
 {
     struct kap_transfer *h = ctx;
     kap_transfer_leave(h, 8 * KAP_S);
     if (h->tasks)
-        (void)release(h, true, true); /* what ran on here would raise its alerts once more, alone */
-    kap_transfer_was_removed(h);
+        (void)check_leaving_tasks(h, true, true); /* what ran on here would raise its alerts once more, alone */
+    kap_transfer_on_removed(h);
     h->opts.drain(h->opts.ctx, true);
     return KAP_OK;
 }
@@ -269,26 +272,26 @@ static bool await_link(struct kap_transfer *h, struct kap_str member, struct kap
         if (n == 0)
             return false;
         *ret = peers[n - 1];
-    } while (!(ret->lives && ret->linked) && transfer_now(h) < until_ns && transfer_pass(h, 20 * KAP_MS));
-    return ret->lives && ret->linked;
+    } while (!(ret->is_alive && ret->is_linked) && transfer_now(h) < until_ns && transfer_sleep(h, 20 * KAP_MS));
+    return ret->is_alive && ret->is_linked;
 }
 
-void kap_transfer_ask_to_leave(struct kap_transfer *h, struct kap_str member)
+void kap_transfer_request_leave(struct kap_transfer *h, struct kap_str member)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
+    Kap__Rpc__PeerAnswer *response;
     struct kap_error err;
     struct kap_peer peer;
     if (kap_cluster_is_self(h->opts.cluster, member)) {
         kap_transfer_leave(h, 8 * KAP_S);
-        kap_transfer_was_removed(h);
+        kap_transfer_on_removed(h);
         return;
     }
     if (!await_link(h, member, &peer))
         return;
     call.kind = KAP__RPC__PEER_CALL__KIND__HAND_OVER;
-    if (kap_peers_call(h->opts.peers, peer.id, &call, 20 * KAP_S, &answer, &err) == KAP_OK)
-        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    if (kap_peers_call(h->opts.peers, peer.id, &call, 20 * KAP_S, &response, &err) == KAP_OK)
+        kap__rpc__peer_answer__free_unpacked(response, NULL);
     else
         kap_log(KAP_LOG_WARN, "cluster", "a member is removed without handing its tasks over",
                 kap_kv_n("member", member), kap_kv_s("err", err.msg));
@@ -296,17 +299,18 @@ void kap_transfer_ask_to_leave(struct kap_transfer *h, struct kap_str member)
 
 /* --- who runs what, for clients --- */
 
-bool transfer_who_runs(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
-                       kap_uuid ret_member)
+bool transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
+                           kap_uuid ret_member)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
     struct waiting_task s = { .id = kap_strndup(task.p, task.n), .run_ns = run_ns }, *ref = &s;
-    struct presence presence;
+    struct replica_report report;
     bool found = false;
     for (size_t i = 0; i < n && !found; i++) {
-        found = peers[i].lives && peers[i].linked && transfer_who(h, peers[i].id, &ref, 1, timeout_ns, &presence) &&
-                presence.presence >= KAP_TASK_PRESENT;
+        found = peers[i].is_alive && peers[i].is_linked &&
+                transfer_request_status(h, peers[i].id, &ref, 1, timeout_ns, &report) &&
+                report.status >= KAP_TASK_PRESENT;
         if (found)
             memcpy(ret_member, peers[i].id, sizeof peers[i].id);
     }
@@ -314,49 +318,50 @@ bool transfer_who_runs(struct kap_transfer *h, struct kap_str task, int64_t run_
     return found;
 }
 
-bool kap_transfer_who_runs(struct kap_transfer *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member)
+bool kap_transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member)
 {
-    return transfer_who_runs(h, task, run_ns, TRANSFER_CALL_NS, ret_member);
+    return transfer_find_replica(h, task, run_ns, TRANSFER_CALL_NS, ret_member);
 }
 
-struct not_here {
+struct absent_tasks {
     struct waiting_task **v;
     size_t n, cap;
 };
 
-static void note_not_here(void *ctx, const struct kap_task_input *in)
+static void collect_absent_task(void *ctx, const struct kap_task_input *in)
 {
-    struct not_here *l = ctx;
-    if (in->presence >= KAP_TASK_PRESENT)
+    struct absent_tasks *l = ctx;
+    if (in->status >= KAP_TASK_PRESENT)
         return;
     KAP_GROW(l->v, l->cap, l->n + 1);
     l->v[l->n] = KAP_NEW(struct waiting_task);
     *l->v[l->n++] = (struct waiting_task){ .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns };
 }
 
-size_t kap_transfer_elsewhere(struct kap_transfer *h, struct kap_arena *arena, struct kap_str **ret)
+size_t kap_transfer_list_remote_tasks(struct kap_transfer *h, struct kap_arena *arena, struct kap_str **ret)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
-    struct not_here l = { 0 };
+    struct absent_tasks l = { 0 };
     size_t n = 0;
     const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
     if (npeers > 0)
-        kap_tasks_each_enabled(h->tasks, note_not_here, &l);
-    struct presence *presences = KAP_ARRAY(struct presence, l.n + 1);
+        kap_tasks_each_enabled(h->tasks, collect_absent_task, &l);
+    struct replica_report *reports = KAP_ARRAY(struct replica_report, l.n + 1);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, l.n + 1);
     for (size_t p = 0; p < npeers && l.n > 0; p++) {
-        if (!peers[p].lives || !peers[p].linked || !transfer_who(h, peers[p].id, l.v, l.n, TRANSFER_CALL_NS, presences))
+        if (!peers[p].is_alive || !peers[p].is_linked ||
+            !transfer_request_status(h, peers[p].id, l.v, l.n, TRANSFER_CALL_NS, reports))
             continue;
         for (size_t i = 0; i < l.n; i++)
-            l.v[i]->started = l.v[i]->started || presences[i].presence >= KAP_TASK_PRESENT;
+            l.v[i]->is_done = l.v[i]->is_done || reports[i].status >= KAP_TASK_PRESENT;
     }
     for (size_t i = 0; i < l.n; i++) {
-        if (l.v[i]->started)
+        if (l.v[i]->is_done)
             (*ret)[n++] = kap_arena_str(arena, kap_str(l.v[i]->id));
         transfer_waiting_task_free(l.v[i]);
     }
     kap_free(l.v);
-    kap_free(presences);
+    kap_free(reports);
     return n;
 }
 
@@ -364,48 +369,48 @@ size_t kap_transfer_elsewhere(struct kap_transfer *h, struct kap_arena *arena, s
 
 void transfer_wait(struct kap_transfer *h, int64_t ns)
 {
-    (void)kap_cond_wait_for(&h->woken, &h->lock, ns);
+    (void)kap_cond_wait_for(&h->wakeup, &h->lock, ns);
 }
 
-bool transfer_pass(struct kap_transfer *h, int64_t ns)
+bool transfer_sleep(struct kap_transfer *h, int64_t ns)
 {
     const int64_t until_ns = transfer_now(h) + ns;
     kap_lock(&h->lock);
-    while (!h->stopping && transfer_now(h) < until_ns)
+    while (!h->is_stopping && transfer_now(h) < until_ns)
         transfer_wait(h, until_ns - transfer_now(h));
-    const bool go_on = !h->stopping;
+    const bool is_running = !h->is_stopping;
     kap_unlock(&h->lock);
-    return go_on;
+    return is_running;
 }
 
 bool transfer_await_position(struct kap_transfer *h, int64_t position_ns)
 {
     const int64_t until_ns = transfer_now(h) + LAG_NS;
     while (h->opts.feed.position(h->opts.feed.ctx) < position_ns)
-        if (transfer_now(h) > until_ns || !transfer_pass(h, KAP_MS))
+        if (transfer_now(h) > until_ns || !transfer_sleep(h, KAP_MS))
             return false;
     return true;
 }
 
-static void move_arrived(struct kap_transfer *h)
+static void move_new_tasks(struct kap_transfer *h)
 {
-    while (h->arrived) {
-        struct waiting_task *s = h->arrived;
-        h->arrived = s->next;
+    while (h->new_tasks) {
+        struct waiting_task *s = h->new_tasks;
+        h->new_tasks = s->next;
         s->next = h->waiting_tasks;
         h->waiting_tasks = s;
     }
 }
 
-void transfer_take_arrived(struct kap_transfer *h)
+void transfer_adopt_new_tasks(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    move_arrived(h);
+    move_new_tasks(h);
     kap_unlock(&h->lock);
 }
 
 /* Waits for something to do; false: the end. */
-static bool wait(struct kap_transfer *h)
+static bool await_round(struct kap_transfer *h)
 {
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
@@ -414,25 +419,25 @@ static bool wait(struct kap_transfer *h)
     until.tv_nsec = at % 1000000000;
     kap_lock(&h->lock);
     int rc = 0;
-    while (!h->stopping && !h->wake && rc == 0)
-        rc = kap_cond_wait_until(&h->woken, &h->lock, &until);
-    h->wake = false;
-    move_arrived(h);
-    const bool go_on = !h->stopping;
+    while (!h->is_stopping && !h->has_work && rc == 0)
+        rc = kap_cond_wait_until(&h->wakeup, &h->lock, &until);
+    h->has_work = false;
+    move_new_tasks(h);
+    const bool is_running = !h->is_stopping;
     kap_unlock(&h->lock);
-    return go_on;
+    return is_running;
 }
 
 /* True: this member is on its way out. */
-static bool leaves(struct kap_transfer *h)
+static bool check_is_leaving(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    const bool over = h->leaving && transfer_now(h) > h->leaving_until_ns;
-    if (over)
-        h->leaving = false;
-    const bool leaving = h->leaving;
+    const bool has_expired = h->is_leaving && transfer_now(h) > h->leaving_until_ns;
+    if (has_expired)
+        h->is_leaving = false;
+    const bool leaving = h->is_leaving;
     kap_unlock(&h->lock);
-    if (over) {
+    if (has_expired) {
         report_leaving(h, false);
         h->opts.drain(h->opts.ctx, false);
     }
@@ -440,39 +445,39 @@ static bool leaves(struct kap_transfer *h)
 }
 
 /* After a change of the members, other ones may keep the copies of a task's checkpoint, or these may have missed some. */
-static void renew_copies(struct kap_transfer *h)
+static void resend_checkpoints(struct kap_transfer *h)
 {
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
     kap_lock(&h->lock);
-    const bool is_due = h->changed_ns && transfer_now(h) - h->changed_ns >= SETTLED_NS;
+    const bool is_due = h->members_changed_ns && transfer_now(h) - h->members_changed_ns >= SETTLED_NS;
     if (is_due)
-        h->changed_ns = 0;
+        h->members_changed_ns = 0;
     kap_unlock(&h->lock);
-    if (is_due && kap_placement_copies(&p) < p.n)
+    if (is_due && kap_placement_count_replicas(&p) < p.n)
         kap_tasks_save_again(h->tasks);
 }
 
-static void *drive(void *arg)
+static void *run_thread(void *arg)
 {
     struct kap_transfer *h = arg;
-    while (wait(h)) {
+    while (await_round(h)) {
         struct kap_peer other;
         const bool alone = kap_peers_list(h->opts.peers, &other, 1) == 0;
-        transfer_see_to_missed(h);
+        transfer_handle_missed_input(h);
         if (h->waiting_tasks)
-            transfer_seek(h);
-        see_to_clients(h, alone);
-        if (!leaves(h) && !alone)
-            (void)release(h, true, false);
-        renew_copies(h);
+            transfer_advance_waiting_tasks(h);
+        update_client_refusal(h, alone);
+        if (!check_is_leaving(h) && !alone)
+            (void)check_leaving_tasks(h, true, false);
+        resend_checkpoints(h);
         if (!h->waiting_tasks) /* Tasks must not wait for the disk. */
-            h->opts.feed.store_known(h->opts.feed.ctx);
-        transfer_give_expire(h, false);
-        size_t seeking = 0;
+            h->opts.feed.store_dedup_window(h->opts.feed.ctx);
+        transfer_expire_sessions(h, false);
+        size_t nwaiting = 0;
         for (const struct waiting_task *s = h->waiting_tasks; s; s = s->next)
-            seeking++;
+            nwaiting++;
         kap_lock(&h->lock);
-        h->stats.seeking = seeking;
+        h->stats.waiting = nwaiting;
         if (alone)
             h->stats.leaving = 0;
         kap_unlock(&h->lock);
@@ -483,13 +488,13 @@ static void *drive(void *arg)
 void kap_transfer_members_changed(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    h->changed_ns = transfer_now(h);
-    h->wake = true;
-    pthread_cond_broadcast(&h->woken);
+    h->members_changed_ns = transfer_now(h);
+    h->has_work = true;
+    pthread_cond_broadcast(&h->wakeup);
     kap_unlock(&h->lock);
 }
 
-void kap_transfer_caught_up(struct kap_transfer *h)
+void kap_transfer_on_in_sync(struct kap_transfer *h)
 {
     kap_tasks_save_again(h->tasks);
     kap_transfer_members_changed(h);
@@ -502,13 +507,13 @@ void kap_transfer_write_stats(struct kap_transfer *h, struct kap_stat_writer *w)
     kap_unlock(&h->lock);
     const uint64_t left_out = h->opts.log ? kap_input_log_stats(h->opts.log).left_out : 0;
     kap_stat_begin(w, "kapacitor_handover", NULL);
-    kap_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.seeking);
+    kap_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.waiting);
     kap_stat(w, KAP_STAT_GAUGE, "leaving", (int64_t)s.leaving);
-    kap_stat(w, KAP_STAT_COUNTER, "taken", (int64_t)s.taken);
-    kap_stat(w, KAP_STAT_COUNTER, "given", (int64_t)s.given);
+    kap_stat(w, KAP_STAT_COUNTER, "taken", (int64_t)s.received);
+    kap_stat(w, KAP_STAT_COUNTER, "given", (int64_t)s.sent);
     kap_stat(w, KAP_STAT_COUNTER, "from_checkpoint", (int64_t)s.from_checkpoint);
-    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.copies_sent);
-    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.copies_kept);
+    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.checkpoints_sent);
+    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.checkpoints_stored);
     kap_stat(w, KAP_STAT_COUNTER, "failed", (int64_t)s.failed);
     kap_stat(w, KAP_STAT_COUNTER, "points_not_journaled", (int64_t)left_out);
     kap_stat_end(w);
@@ -525,12 +530,12 @@ struct kap_transfer *kap_transfer_new(const struct kap_transfer_options *options
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&h->woken, &attr);
+    pthread_cond_init(&h->wakeup, &attr);
     pthread_condattr_destroy(&attr);
-    transfer_give_serve(h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, transfer_keep_copy, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, peer_leaves, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__HAND_OVER, hand_over_all, h);
+    transfer_register_handlers(h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, transfer_receive_checkpoint, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, handle_leaving, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__HAND_OVER, handle_leave_request, h);
     return h;
 }
 
@@ -539,35 +544,35 @@ void kap_transfer_attach(struct kap_transfer *h, struct kap_tasks *tasks)
     h->tasks = tasks;
 }
 
-void kap_transfer_hold(struct kap_transfer *h)
+void kap_transfer_buffer_input(struct kap_transfer *h)
 {
     size_t n;
     struct kap_peer other;
-    transfer_take_arrived(h);
+    transfer_adopt_new_tasks(h);
     if (kap_peers_list(h->opts.peers, &other, 1) > 0)
-        transfer_recall(h);
+        transfer_plan_restart(h);
     else
         atomic_store(&h->state_ns, 0);
-    kap_free(transfer_all_waiting_tasks(h, &n));
+    kap_free(transfer_prepare_waiting_tasks(h, &n));
 }
 
 enum kap_status kap_transfer_start(struct kap_transfer *h, struct kap_error *err)
 {
-    h->running = kap_thread_start(&h->thread, "hand-over", drive, h) == 0;
-    return h->running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread that moves tasks");
+    h->is_running = kap_thread_start(&h->thread, "hand-over", run_thread, h) == 0;
+    return h->is_running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread that moves tasks");
 }
 
 void kap_transfer_stop(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    h->stopping = true;
-    pthread_cond_broadcast(&h->woken);
+    h->is_stopping = true;
+    pthread_cond_broadcast(&h->wakeup);
     kap_unlock(&h->lock);
-    if (h->running)
+    if (h->is_running)
         kap_thread_join(h->thread);
-    h->running = false;
-    transfer_give_expire(h, true);
-    move_arrived(h);
+    h->is_running = false;
+    transfer_expire_sessions(h, true);
+    move_new_tasks(h);
     while (h->waiting_tasks) {
         struct waiting_task *s = h->waiting_tasks;
         h->waiting_tasks = s->next;
@@ -581,6 +586,6 @@ void kap_transfer_free(struct kap_transfer *h)
         return;
     kap_transfer_stop(h);
     kap_mutex_destroy(&h->lock);
-    pthread_cond_destroy(&h->woken);
+    pthread_cond_destroy(&h->wakeup);
     kap_free(h);
 }

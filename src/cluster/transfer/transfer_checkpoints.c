@@ -13,7 +13,7 @@ enum { SLOW_DISK_BYTES_A_SECOND = 16 << 20 };
 
 /* Members that were apart have logged the points of that time in different orders. Their logs agree again after the merge. So
  * a state from before the merge has no position in the other log, and a later one has all points up to the merge. */
-bool transfer_place_copy(struct kap_saved_task *copy, int64_t merged_ns)
+bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns)
 {
     if (copy->input_ns == 0)
         return true;
@@ -22,11 +22,11 @@ bool transfer_place_copy(struct kap_saved_task *copy, int64_t merged_ns)
 }
 
 /* The sender and the receiver both check this. Without the copy, the receiver keeps an older one that fits its log. */
-static bool fits_logs(struct kap_transfer *h, struct kap_str other, struct kap_saved_task *copy)
+static bool fit_to_input_log(struct kap_transfer *h, struct kap_str other, struct kap_saved_task *copy)
 {
     const struct kap_transfer_feed *feed = &h->opts.feed;
-    return (copy->input_ns == 0 || feed->in_step(feed->ctx, other)) &&
-           transfer_place_copy(copy, feed->merged_position(feed->ctx));
+    return (copy->input_ns == 0 || feed->is_in_sync(feed->ctx, other)) &&
+           transfer_fit_checkpoint(copy, feed->merged_position(feed->ctx));
 }
 
 /* --- sending --- */
@@ -39,15 +39,15 @@ int64_t kap_transfer_position(const struct kap_transfer *h)
 static enum kap_status send_piece(struct kap_transfer *h, const char *to, Kap__Rpc__TaskPiece *piece)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
+    Kap__Rpc__PeerAnswer *response;
     struct kap_error err;
     call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
     call.piece = piece;
     const bool is_last = piece->offset + piece->data.len ==
                          piece->size; /* Its answer waits until the file is synced. */
     const int64_t storing_ns = is_last ? (int64_t)(piece->size / SLOW_DISK_BYTES_A_SECOND) * KAP_S : 0;
-    KAP_TRY(kap_peers_call(h->opts.peers, to, &call, TRANSFER_CALL_NS + storing_ns, &answer, &err));
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    KAP_TRY(kap_peers_call(h->opts.peers, to, &call, TRANSFER_CALL_NS + storing_ns, &response, &err));
+    kap__rpc__peer_answer__free_unpacked(response, NULL);
     return KAP_OK;
 }
 
@@ -57,13 +57,13 @@ static enum kap_status send_pieces(struct kap_transfer *h, const char *to, const
     Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
     task.id = kap_pb(copy->id);
     task.run_ns = copy->run_ns;
-    task.graph = copy->graph;
+    task.graph = copy->fingerprint;
     piece.task = &task;
     piece.size = copy->state.n;
     piece.position_ns = copy->position_ns;
     piece.input_ns = copy->input_ns;
     kap_lock(&h->lock);
-    piece.transfer = ++h->last_transfer;
+    piece.transfer = ++h->last_session;
     kap_unlock(&h->lock);
     do {
         const size_t n = KAP_MIN(copy->state.n - piece.offset, (size_t)TRANSFER_PIECE_BYTES);
@@ -76,27 +76,27 @@ static enum kap_status send_pieces(struct kap_transfer *h, const char *to, const
 
 /* Copies are sent again after each change of the view and each merge of this member. Only the refusal of a member shows that it is
  * still merging. */
-static void send_copy(struct kap_transfer *h, const char *to, struct kap_saved_task copy)
+static void send_checkpoint_to(struct kap_transfer *h, const char *to, struct kap_saved_task copy)
 {
-    if (!fits_logs(h, kap_str(to), &copy))
+    if (!fit_to_input_log(h, kap_str(to), &copy))
         return;
     const enum kap_status st = send_pieces(h, to, &copy);
     kap_lock(&h->lock);
-    h->stats.copies_sent += st == KAP_OK;
-    if (st == KAP_ETIMEOUT && !h->changed_ns)
-        h->changed_ns = transfer_now(h);
+    h->stats.checkpoints_sent += st == KAP_OK;
+    if (st == KAP_ETIMEOUT && !h->members_changed_ns)
+        h->members_changed_ns = transfer_now(h);
     kap_unlock(&h->lock);
 }
 
-void kap_transfer_saved(struct kap_transfer *h, const struct kap_saved_task *task)
+void kap_transfer_send_checkpoint(struct kap_transfer *h, const struct kap_saved_task *task)
 {
-    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
-    const char *first = kap_placement_first(&p, task->id);
+    const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
+    const char *first = kap_placement_first_replica(&p, task->id);
     if (!first || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
         return;
     uint32_t keepers[KAP_MEMBERS_MAX];
-    for (size_t i = 0, n = kap_placement_keepers(&p, task->id, keepers); i < n; i++)
-        send_copy(h, p.members[keepers[i]], *task);
+    for (size_t i = 0, n = kap_placement_list_keepers(&p, task->id, keepers); i < n; i++)
+        send_checkpoint_to(h, p.members[keepers[i]], *task);
 }
 
 /* --- receiving --- */
@@ -120,8 +120,9 @@ static enum kap_status add_piece(struct kap_transfer *h, struct kap_str from, co
     return KAP_OK;
 }
 
-enum kap_status transfer_keep_copy(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+enum kap_status transfer_receive_checkpoint(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                            struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
+                                            struct kap_error *err)
 {
     struct kap_transfer *h = state_transfer;
     const Kap__Rpc__TaskPiece *piece = call->piece;
@@ -135,11 +136,12 @@ enum kap_status transfer_keep_copy(void *state_transfer, struct kap_str from, co
         return st;
     struct kap_saved_task copy = { kap_str(whole->id), kap_buf_str(&whole->bytes), piece->task->run_ns,
                                    piece->task->graph, piece->position_ns,         piece->input_ns };
-    st = fits_logs(h, from, &copy) ? kap_tasks_keep_copy(h->tasks, &copy, err)
-                                   : kap_fail(err, KAP_ETIMEOUT, "this member was not in step with that checkpoint");
+    st = fit_to_input_log(h, from, &copy)
+             ? kap_tasks_store_checkpoint_copy(h->tasks, &copy, err)
+             : kap_fail(err, KAP_ETIMEOUT, "this member was not in step with that checkpoint");
     transfer_session_free(whole);
     kap_lock(&h->lock);
-    h->stats.copies_kept += st == KAP_OK;
+    h->stats.checkpoints_stored += st == KAP_OK;
     kap_unlock(&h->lock);
     return st;
 }

@@ -6,13 +6,13 @@
 #include "net/rpc/wire.h"
 #include "tasks/checkpoint.h"
 
-#define OUTLIVED KAP_STR("others-went-on") /* is there after a stop that others outlived */
-#define STOPPED KAP_STR("received-points") /* begins with the time of the last stop */
-#define GAP_NS KAP_S                       /* An input log that leaves out points does so for at least this long. */
+#define OTHERS_CONTINUED_NAME KAP_STR("others-went-on") /* is there after a stop that others outlived */
+#define STOP_POSITION_NAME KAP_STR("received-points")   /* begins with the time of the last stop */
+#define GAP_NS KAP_S /* An input log that leaves out points does so for at least this long. */
 
 /* --- over a restart --- */
 
-static void commit(struct kap_transfer *h, struct kap_str name, struct kap_str bytes)
+static void write_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_str bytes)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
@@ -21,19 +21,19 @@ static void commit(struct kap_transfer *h, struct kap_str name, struct kap_str b
         kap_log(KAP_LOG_WARN, "cluster", "cannot note that this member has stopped", kap_kv_s("err", err.msg));
 }
 
-void kap_transfer_keep(struct kap_transfer *h)
+void kap_transfer_record_stop(struct kap_transfer *h)
 {
     const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
     struct kap_peer other;
     if (kap_peers_list(h->opts.peers, &other, 1) == 0)
         return;
-    commit(h, STOPPED, kap_strn((const char *)&position_ns, sizeof position_ns));
-    if (transfer_somebody_stays(h))
-        commit(h, OUTLIVED, KAP_STR("1"));
+    write_stop_note(h, STOP_POSITION_NAME, kap_strn((const char *)&position_ns, sizeof position_ns));
+    if (transfer_reaches_other_member(h))
+        write_stop_note(h, OTHERS_CONTINUED_NAME, KAP_STR("1"));
 }
 
 /* Once: after a crash nothing of the kind is known. */
-static bool take_note(struct kap_transfer *h, struct kap_str name, struct kap_buf *ret)
+static bool consume_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_buf *ret)
 {
     struct kap_error err;
     bool changed;
@@ -46,7 +46,7 @@ static bool take_note(struct kap_transfer *h, struct kap_str name, struct kap_bu
 
 /* By how much the input log counts as older, if it has a gap after the checkpoint of a task. A start of all members looks like
  * a gap in each log, so a later gap must weigh more than an earlier one. */
-static int64_t gap_penalty(struct kap_transfer *h)
+static int64_t compute_gap_penalty(struct kap_transfer *h)
 {
     const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);
     const int64_t span_ns = kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns);
@@ -59,18 +59,18 @@ static int64_t gap_penalty(struct kap_transfer *h)
 
 int64_t kap_transfer_logged_position(const struct kap_transfer *h)
 {
-    return h->opts.log ? kap_input_log_stats(h->opts.log).last_ns - h->penalty_ns : 0;
+    return h->opts.log ? kap_input_log_stats(h->opts.log).last_ns - h->gap_penalty_ns : 0;
 }
 
-void transfer_recall(struct kap_transfer *h)
+void transfer_plan_restart(struct kap_transfer *h)
 {
     const struct kap_transfer_options *o = &h->opts;
     KAP_AUTO_BUF struct kap_buf note = { 0 };
     int64_t stopped_ns = 0;
-    h->outlived = take_note(h, OUTLIVED, &note);
-    if (take_note(h, STOPPED, &note) && note.n >= sizeof stopped_ns)
+    h->others_continued = consume_stop_note(h, OTHERS_CONTINUED_NAME, &note);
+    if (consume_stop_note(h, STOP_POSITION_NAME, &note) && note.n >= sizeof stopped_ns)
         memcpy(&stopped_ns, note.p, sizeof stopped_ns);
-    h->penalty_ns = o->log && !stopped_ns ? gap_penalty(h) : 0;
+    h->gap_penalty_ns = o->log && !stopped_ns ? compute_gap_penalty(h) : 0;
     atomic_store(&h->state_ns, h->waiting_tasks ? KAP_MAX(stopped_ns, kap_transfer_logged_position(h)) : 0);
     struct kap_recovery *recovery = h->waiting_tasks
                                         ? kap_input_log_plan_restart(o->log, o->checkpoint_interval_ns, false)
@@ -85,46 +85,46 @@ void transfer_recall(struct kap_transfer *h)
 
 /* --- after joining a view --- */
 
-enum kap_status kap_transfer_take_input(struct kap_transfer *h, const char *member, int64_t position_ns,
-                                        struct kap_str request, struct kap_buf *ret, struct kap_error *err)
+enum kap_status kap_transfer_fetch_input(struct kap_transfer *h, const char *member, int64_t position_ns,
+                                         struct kap_str request, struct kap_buf *ret, struct kap_error *err)
 {
-    Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
-    ask.position_ns = position_ns;
-    ask.data = kap_pb(request);
+    Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
+    piece.position_ns = position_ns;
+    piece.data = kap_pb(request);
     do
-        KAP_TRY(transfer_take_piece(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err));
-    while (ret->n < ask.size);
+        KAP_TRY(transfer_fetch_piece(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &piece, ret, err));
+    while (ret->n < piece.size);
     return KAP_OK;
 }
 
 void kap_transfer_stop_replicas(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    h->has_missed = h->wake = true;
-    pthread_cond_broadcast(&h->woken);
-    while (h->has_missed && !h->stopping)
-        kap_cond_wait(&h->woken, &h->lock);
+    h->has_missed_input = h->has_work = true;
+    pthread_cond_broadcast(&h->wakeup);
+    while (h->has_missed_input && !h->is_stopping)
+        kap_cond_wait(&h->wakeup, &h->lock);
     kap_unlock(&h->lock);
 }
 
 bool kap_transfer_has_waiting_tasks(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
-    const bool has_some = h->stats.seeking > 0;
+    const bool has_some = h->stats.waiting > 0;
     kap_unlock(&h->lock);
     return has_some;
 }
 
-struct running {
+struct running_tasks {
     struct kap_tasks *tasks;
     struct waiting_task **v;
     size_t n, cap;
 };
 
-static void note_running(void *ctx, const struct kap_task_input *in)
+static void collect_running_task(void *ctx, const struct kap_task_input *in)
 {
-    struct running *r = ctx;
-    if (in->presence < KAP_TASK_PRESENT && !kap_tasks_here(r->tasks, in->id).starts)
+    struct running_tasks *r = ctx;
+    if (in->status < KAP_TASK_PRESENT && !kap_tasks_get_replica(r->tasks, in->id).is_starting)
         return;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n] = KAP_NEW(struct waiting_task);
@@ -135,17 +135,17 @@ static void note_running(void *ctx, const struct kap_task_input *in)
 
 /* The tasks that other members run too, also those that are no longer placed here: their outputs would be wrong after the gap.
  * Either side may be in the middle of a change of the task. */
-static void seek_all(struct kap_transfer *h)
+static void stop_replicated_tasks(struct kap_transfer *h)
 {
-    struct running r = { .tasks = h->tasks };
-    size_t nheard = 0, n = 0;
-    kap_tasks_each_enabled(h->tasks, note_running, &r);
+    struct running_tasks r = { .tasks = h->tasks };
+    size_t nresponded = 0, n = 0;
+    kap_tasks_each_enabled(h->tasks, collect_running_task, &r);
     if (r.n > 0)
-        (void)transfer_find_donors(h, r.v, r.n, &nheard);
+        (void)transfer_find_donors(h, r.v, r.n, &nresponded);
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
-            kap_tasks_seek_again(h->tasks, kap_str(r.v[i]->id));
-            h->opts.gave_up_state(h->opts.ctx, kap_str(r.v[i]->id));
+            kap_tasks_request_state_again(h->tasks, kap_str(r.v[i]->id));
+            h->opts.on_state_discarded(h->opts.ctx, kap_str(r.v[i]->id));
             n++;
         }
         transfer_waiting_task_free(r.v[i]);
@@ -157,19 +157,19 @@ static void seek_all(struct kap_transfer *h)
             kap_kv_i("tasks", (int64_t)n));
 }
 
-void transfer_see_to_missed(struct kap_transfer *h)
+void transfer_handle_missed_input(struct kap_transfer *h)
 {
-    size_t seeking;
+    size_t nwaiting;
     kap_lock(&h->lock);
-    const bool has_missed = h->has_missed;
+    const bool has_missed_input = h->has_missed_input;
     kap_unlock(&h->lock);
-    if (!has_missed)
+    if (!has_missed_input)
         return;
-    seek_all(h);
-    transfer_take_arrived(h);
-    kap_free((void *)transfer_all_waiting_tasks(h, &seeking)); /* Their input is held from now on. */
+    stop_replicated_tasks(h);
+    transfer_adopt_new_tasks(h);
+    kap_free((void *)transfer_prepare_waiting_tasks(h, &nwaiting)); /* Their input is held from now on. */
     kap_lock(&h->lock);
-    h->has_missed = false;
-    pthread_cond_broadcast(&h->woken);
+    h->has_missed_input = false;
+    pthread_cond_broadcast(&h->wakeup);
     kap_unlock(&h->lock);
 }

@@ -9,7 +9,7 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-enum { TRANSFERS_MAX = 64 };
+enum { SESSIONS_MAX = 64 };
 
 void transfer_session_free(struct transfer_session *t)
 {
@@ -23,7 +23,7 @@ void transfer_session_free(struct transfer_session *t)
     kap_free(t);
 }
 
-void transfer_give_expire(struct kap_transfer *h, bool all)
+void transfer_expire_sessions(struct kap_transfer *h, bool all)
 {
     const int64_t now = transfer_now(h);
     kap_lock(&h->lock);
@@ -44,57 +44,62 @@ void transfer_give_expire(struct kap_transfer *h, bool all)
     kap_unlock(&h->lock);
 }
 
-void kap_transfer_end_giving(struct kap_transfer *h)
+void kap_transfer_end_sending(struct kap_transfer *h)
 {
-    for (bool some_grow = true; some_grow;) {
-        transfer_give_expire(h, true);
+    for (bool has_sessions = true; has_sessions;) {
+        transfer_expire_sessions(h, true);
         kap_lock(&h->lock);
-        some_grow = h->outgoing != NULL;
-        if (some_grow && h->outgoing->is_growing)
-            kap_cond_wait(&h->woken, &h->lock);
+        has_sessions = h->outgoing != NULL;
+        if (has_sessions && h->outgoing->is_growing)
+            kap_cond_wait(&h->wakeup, &h->lock);
         kap_unlock(&h->lock);
     }
 }
 
 /* --- WHO --- */
 
-struct presence transfer_replica_status(struct kap_task_here here, int64_t run_ns, uint64_t graph)
+struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph)
 {
-    const bool same = (run_ns == 0 || here.run_ns == run_ns) && (graph == 0 || here.graph == graph || here.starts);
+    const bool same = (run_ns == 0 || here.run_ns == run_ns) &&
+                      (graph == 0 || here.fingerprint == graph || here.is_starting);
     if (same ||
-        here.presence == KAP_TASK_AWAITING_STATE) /* A member that seeks keeps its checkpoint when the task changes. */
-        return (struct presence){ here.presence, here.fills, here.starts };
+        here.status == KAP_TASK_AWAITING_STATE) /* A member that seeks keeps its checkpoint when the task changes. */
+        return (struct replica_report){ here.status, here.is_backfilling, here.is_starting };
     /* One of both members has not got a change of the task yet. The caller must not begin with an older state meanwhile. */
-    const bool has_state = here.presence == KAP_TASK_PRESENT || here.starts;
-    return (struct presence){ .starts = has_state && run_ns && here.run_ns != run_ns };
+    const bool has_state = here.status == KAP_TASK_PRESENT || here.is_starting;
+    return (struct replica_report){ .is_starting = has_state && run_ns && here.run_ns != run_ns };
 }
 
-static struct presence presence_for(struct kap_transfer *h, const Kap__Rpc__TaskAsk *ask)
+static struct replica_report report_for_request(struct kap_transfer *h, const Kap__Rpc__TaskAsk *request)
 {
-    return transfer_replica_status(kap_tasks_here(h->tasks, kap_pb_str(ask->id)), ask->run_ns, ask->graph);
+    return transfer_report_replica(kap_tasks_get_replica(h->tasks, kap_pb_str(request->id)), request->run_ns,
+                                   request->graph);
 }
 
-static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
-                           Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+static enum kap_status handle_status_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
+                                             struct kap_error *err)
 {
     struct kap_transfer *h = ctx;
-    answer->state_ns = atomic_load(&h->state_ns);
-    answer->in_step = h->opts.feed.in_step(h->opts.feed.ctx, from);
-    answer->running_since_ns = h->opts.feed.first_position(h->opts.feed.ctx);
-    answer->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
+    response->state_ns = atomic_load(&h->state_ns);
+    response->in_step = h->opts.feed.is_in_sync(h->opts.feed.ctx, from);
+    response->running_since_ns = h->opts.feed.first_position(h->opts.feed.ctx);
+    response->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
     for (size_t i = 0; i < call->n_tasks; i++) {
-        const Kap__Rpc__TaskAsk *ask = call->tasks[i];
-        const struct presence has = h->tasks ? presence_for(h, ask) : (struct presence){ KAP_TASK_AWAITING_STATE };
-        Kap__Rpc__TaskTell *tell = KAP_ARENA_NEW(arena, Kap__Rpc__TaskTell);
-        *tell = (Kap__Rpc__TaskTell)KAP__RPC__TASK_TELL__INIT;
-        tell->id = ask->id;
-        tell->presence = (uint32_t)has.presence;
-        tell->fills = has.fills;
-        tell->starts = has.starts;
+        const Kap__Rpc__TaskAsk *request = call->tasks[i];
+        const struct replica_report report = h->tasks ? report_for_request(h, request)
+                                                      : (struct replica_report){ KAP_TASK_AWAITING_STATE };
+        Kap__Rpc__TaskTell *reported = KAP_ARENA_NEW(arena, Kap__Rpc__TaskTell);
+        *reported = (Kap__Rpc__TaskTell)KAP__RPC__TASK_TELL__INIT;
+        reported->id = request->id;
+        reported->presence = (uint32_t)report.status;
+        reported->fills = report.is_backfilling;
+        reported->starts = report.is_starting;
         /* The position is read from a file. Only a caller that seeks the task needs it, and that one names its graph. */
-        if (h->tasks && (has.presence == KAP_TASK_AWAITING_STATE || (has.presence == KAP_TASK_ABSENT && ask->graph)))
-            tell->saved_ns = kap_tasks_saved_position(h->tasks, kap_pb_str(ask->id));
-        answer->tasks[answer->n_tasks++] = tell;
+        if (h->tasks &&
+            (report.status == KAP_TASK_AWAITING_STATE || (report.status == KAP_TASK_ABSENT && request->graph)))
+            reported->saved_ns = kap_tasks_saved_position(h->tasks, kap_pb_str(request->id));
+        response->tasks[response->n_tasks++] = reported;
     }
     return KAP_OK;
 }
@@ -122,7 +127,7 @@ struct transfer_session *transfer_session_new(struct transfer_session **list, ui
     size_t n = 0;
     for (const struct transfer_session *t = *list; t; t = t->next)
         n++;
-    if (n >= TRANSFERS_MAX)
+    if (n >= SESSIONS_MAX)
         return NULL;
     struct transfer_session *t = KAP_NEW(struct transfer_session);
     t->number = number;
@@ -133,15 +138,15 @@ struct transfer_session *transfer_session_new(struct transfer_session **list, ui
     return t;
 }
 
-struct giving { /* of the thread that adds the pieces of a transfer */
+struct producer { /* of the thread that adds the pieces of a transfer */
     struct kap_transfer *h;
-    struct transfer_session *transfer;
-    bool wants_read;
+    struct transfer_session *session;
+    bool wants_keys;
 };
 
 /* Under the lock. A member takes one state at a time, so it has given up the earlier ones. False: one of them is still being copied,
  * as its task lags. Further jobs would only pile up behind that one. */
-static bool give_up_states(struct kap_transfer *h, struct kap_str peer)
+static bool abandon_states(struct kap_transfer *h, struct kap_str peer)
 {
     bool have_ended = true;
     for (struct transfer_session *t = h->outgoing; t; t = t->next) {
@@ -154,19 +159,19 @@ static bool give_up_states(struct kap_transfer *h, struct kap_str peer)
 }
 
 /* `id`: of the task; "" for the input. end_pieces() must follow. NULL: this member is too busy. */
-static struct transfer_session *begin_pieces(struct kap_transfer *h, struct kap_str to, struct kap_str id,
-                                             struct kap_error *err)
+static struct transfer_session *begin_session(struct kap_transfer *h, struct kap_str to, struct kap_str id,
+                                              struct kap_error *err)
 {
     kap_lock(&h->lock);
-    const bool lags = id.n > 0 && !give_up_states(h, to);
-    struct transfer_session *t = lags ? NULL : transfer_session_new(&h->outgoing, ++h->last_transfer, to, id);
+    const bool lags = id.n > 0 && !abandon_states(h, to);
+    struct transfer_session *t = lags ? NULL : transfer_session_new(&h->outgoing, ++h->last_session, to, id);
     if (t) {
         t->until_ns = transfer_now(h) + TRANSFER_SESSION_NS;
         t->is_growing = true;
     }
     kap_unlock(&h->lock);
     if (lags)
-        (void)transfer_pass(h, KAP_S); /* The caller logs each failure, and asks again at once. */
+        (void)transfer_sleep(h, KAP_S); /* The caller logs each failure, and asks again at once. */
     if (!t)
         (void)kap_fail(err, KAP_ELIMIT,
                        lags ? "a task of that member lags behind its input"
@@ -175,17 +180,17 @@ static struct transfer_session *begin_pieces(struct kap_transfer *h, struct kap_
 }
 
 /* False: the transfer was given up. */
-static bool add_pieces(void *giving, struct kap_str bytes)
+static bool add_pieces(void *producer, struct kap_str bytes)
 {
-    const struct giving *g = giving;
-    struct transfer_session *t = g->transfer;
+    const struct producer *g = producer;
+    struct transfer_session *t = g->session;
     bool is_wanted = true;
     for (size_t at = 0, n; at < bytes.n && is_wanted; at += n) {
         kap_lock(&g->h->lock);
         if (t->nsent == t->npieces || t->pieces[t->npieces - 1].n == TRANSFER_PIECE_BYTES) {
             KAP_GROW(t->pieces, t->pieces_cap, t->npieces + 1);
             t->pieces[t->npieces++] = (struct kap_buf){ 0 };
-            pthread_cond_broadcast(&g->h->woken);
+            pthread_cond_broadcast(&g->h->wakeup);
         }
         struct kap_buf *piece = &t->pieces[t->npieces - 1];
         n = KAP_MIN(bytes.n - at, TRANSFER_PIECE_BYTES - piece->n);
@@ -198,28 +203,28 @@ static bool add_pieces(void *giving, struct kap_str bytes)
 }
 
 /* Another thread may free the transfer afterwards. */
-static void end_pieces(const struct giving *g, enum kap_status status)
+static void end_pieces(const struct producer *g, enum kap_status status)
 {
     kap_lock(&g->h->lock);
-    g->transfer->status = status;
-    g->transfer->is_growing = false;
-    pthread_cond_broadcast(&g->h->woken);
+    g->session->status = status;
+    g->session->is_growing = false;
+    pthread_cond_broadcast(&g->h->wakeup);
     kap_unlock(&g->h->lock);
 }
 
 /* Positions mean the same only within a view. */
-static enum kap_status check_step(struct kap_transfer *h, struct kap_str with, struct kap_error *err)
+static enum kap_status check_in_sync(struct kap_transfer *h, struct kap_str with, struct kap_error *err)
 {
-    return h->opts.feed.in_step(h->opts.feed.ctx, with)
+    return h->opts.feed.is_in_sync(h->opts.feed.ctx, with)
                ? KAP_OK
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
 
 /* Returns the number of bytes. */
-static size_t add_read_keys(struct giving *g)
+static size_t add_backfilled_keys(struct producer *g)
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
-    struct kap_point_set *read = kap_engine_take_read(g->h->opts.engine, kap_str(g->transfer->id));
+    struct kap_point_set *read = kap_engine_get_backfilled(g->h->opts.engine, kap_str(g->session->id));
     if (read)
         kap_point_set_write(read, &keys);
     kap_point_set_unref(read);
@@ -227,61 +232,61 @@ static size_t add_read_keys(struct giving *g)
     return keys.n;
 }
 
-static enum kap_status copy_state(struct giving *g, struct transfer_head *head, struct kap_error *err)
+static enum kap_status copy_state(struct producer *g, struct transfer_state_info *info, struct kap_error *err)
 {
     struct kap_transfer *h = g->h;
-    const struct kap_str id = kap_str(g->transfer->id);
+    const struct kap_str id = kap_str(g->session->id);
     const struct kap_save_sink sink = {
-        .part = add_pieces, .ctx = g, .ret_position_ns = &head->queried_ns, .ret_at = &head->at
+        .part = add_pieces, .ctx = g, .ret_position_ns = &info->queried_ns, .ret_at = &info->at
     };
     const int64_t merged_ns = h->opts.feed.merged_position(h->opts.feed.ctx);
     /* The worker may not have been sent the latest entries, as it has no task for them. */
     const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
-    KAP_TRY(kap_engine_take_parts(h->opts.engine, id, sink, err));
-    head->at.position_ns = KAP_MAX(head->at.position_ns, position_ns);
+    KAP_TRY(kap_engine_export_parts(h->opts.engine, id, sink, err));
+    info->at.position_ns = KAP_MAX(info->at.position_ns, position_ns);
     /* The next outputs of the task come from the other member, and must not overtake these. */
     if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
         return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
-    KAP_TRY(check_step(h, kap_str(g->transfer->peer), err));
+    KAP_TRY(check_in_sync(h, kap_str(g->session->peer), err));
     if (h->opts.feed.merged_position(h->opts.feed.ctx) != merged_ns)
         return kap_fail(err, KAP_ESTATE, "this member has joined another view meanwhile");
-    head->read_bytes = g->wants_read ? add_read_keys(g) : 0;
-    h->opts.gave_state(h->opts.ctx, id);
+    info->keys_bytes = g->wants_keys ? add_backfilled_keys(g) : 0;
+    h->opts.on_state_sent(h->opts.ctx, id);
     return KAP_OK;
 }
 
-static void run_copy(void *giving)
+static void run_copy(void *producer)
 {
-    KAP_AUTO_FREE struct giving *g = giving;
-    end_pieces(g, copy_state(g, &g->transfer->head, &g->transfer->err));
+    KAP_AUTO_FREE struct producer *g = producer;
+    end_pieces(g, copy_state(g, &g->session->info, &g->session->err));
 }
 
-static enum kap_status begin_giving(struct kap_transfer *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
-                                    uint64_t *number, struct kap_error *err)
+static enum kap_status begin_sending_state(struct kap_transfer *h, struct kap_str to,
+                                           const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
-    const struct kap_str id = kap_pb_str(asked->task->id);
-    if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
+    const struct kap_str id = kap_pb_str(request->task->id);
+    if (report_for_request(h, request->task).status < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    struct transfer_session *t = begin_pieces(h, to, id, err);
+    struct transfer_session *t = begin_session(h, to, id, err);
     if (!t)
         return KAP_ELIMIT;
     *number = t->number;
-    struct giving *g = KAP_NEW(struct giving);
-    *g = (struct giving){ h, t, asked->wants_read };
+    struct producer *g = KAP_NEW(struct producer);
+    *g = (struct producer){ h, t, request->wants_read };
     if (!kap_run_in_background("state copy", run_copy, g))
         run_copy(g);
     return KAP_OK;
 }
 
-static enum kap_status begin_points(struct kap_transfer *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
-                                    uint64_t *number, struct kap_error *err)
+static enum kap_status begin_sending_input(struct kap_transfer *h, struct kap_str to,
+                                           const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf points = { 0 };
-    KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, kap_pb_str(asked->data), &points, err));
-    struct giving g = { h, begin_pieces(h, to, KAP_STR(""), err) };
-    if (!g.transfer)
+    KAP_TRY(h->opts.feed.serve_input(h->opts.feed.ctx, to, kap_pb_str(request->data), &points, err));
+    struct producer g = { h, begin_session(h, to, KAP_STR(""), err) };
+    if (!g.session)
         return KAP_ELIMIT;
-    *number = g.transfer->number;
+    *number = g.session->number;
     (void)add_pieces(&g, kap_buf_str(&points));
     end_pieces(&g, KAP_OK);
     return KAP_OK;
@@ -312,15 +317,15 @@ static void fill_piece(struct transfer_session *t, struct kap_arena *arena, Kap_
     piece->size = t->size + t->is_growing;
     if (t->is_growing)
         return;
-    piece->read_bytes = t->head.read_bytes;
-    piece->queried_ns = t->head.queried_ns;
-    piece->position_ns = t->head.at.position_ns;
-    piece->clock_ns = t->head.at.clock_ns;
+    piece->read_bytes = t->info.keys_bytes;
+    piece->queried_ns = t->info.queried_ns;
+    piece->position_ns = t->info.at.position_ns;
+    piece->clock_ns = t->info.at.clock_ns;
 }
 
 /* The piece has the number of its transfer and its offset. */
-static enum kap_status give_piece(struct kap_transfer *h, struct kap_str to, struct kap_arena *arena,
-                                  Kap__Rpc__TaskPiece *piece, struct kap_error *err)
+static enum kap_status send_next_piece(struct kap_transfer *h, struct kap_str to, struct kap_arena *arena,
+                                       Kap__Rpc__TaskPiece *piece, struct kap_error *err)
 {
     struct transfer_session *t = await_piece(h, to, piece->transfer);
     if (!t || piece->offset != t->sent_bytes)
@@ -331,42 +336,43 @@ static enum kap_status give_piece(struct kap_transfer *h, struct kap_str to, str
     else
         *err = t->err;
     if (st != KAP_OK || t->sent_bytes == piece->size) {
-        h->stats.given += st == KAP_OK && t->id[0];
+        h->stats.sent += st == KAP_OK && t->id[0];
         transfer_session_unlink(&h->outgoing, t);
         transfer_session_free(t);
     }
     return st;
 }
 
-static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
-                            Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+static enum kap_status handle_piece_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                            struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
+                                            struct kap_error *err)
 {
     struct kap_transfer *h = ctx;
-    const Kap__Rpc__TaskPiece *asked = call->piece;
-    const bool points = call->kind == KAP__RPC__PEER_CALL__KIND__INPUT;
-    if (!h->tasks || !asked || !(asked->task || points))
+    const Kap__Rpc__TaskPiece *request = call->piece;
+    const bool is_input = call->kind == KAP__RPC__PEER_CALL__KIND__INPUT;
+    if (!h->tasks || !request || !(request->task || is_input))
         return kap_fail(err, KAP_EINVAL, "no task was named");
-    uint64_t number = asked->transfer;
+    uint64_t number = request->transfer;
     if (number == 0) {
-        KAP_TRY(check_step(h, from, err));
-        if (!transfer_await_position(h, asked->position_ns))
+        KAP_TRY(check_in_sync(h, from, err));
+        if (!transfer_await_position(h, request->position_ns))
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
-        KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
+        KAP_TRY((is_input ? begin_sending_input : begin_sending_state)(h, from, request, &number, err));
     }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
     piece->transfer = number;
-    piece->offset = asked->offset;
-    answer->piece = piece;
+    piece->offset = request->offset;
+    response->piece = piece;
     kap_lock(&h->lock);
-    const enum kap_status st = give_piece(h, from, arena, piece, err);
+    const enum kap_status st = send_next_piece(h, from, arena, piece, err);
     kap_unlock(&h->lock);
     return st;
 }
 
-void transfer_give_serve(struct kap_transfer *h)
+void transfer_register_handlers(struct kap_transfer *h)
 {
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, who, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, take, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, take, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, handle_status_request, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, handle_piece_request, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, handle_piece_request, h);
 }

@@ -7,12 +7,12 @@
 
 #define KEY_PREFIX "_key:" /* no valid name of a user begins like these */
 #define COUNT_PREFIX "_ans:"
-#define SIGNS_S (INT64_C(30) * 86400)
-#define COUNTED_S (KAP_ACTION_LINK_LASTS_S + 86400) /* longer than any link that could repeat an answer */
+#define KEY_SIGNING_S (INT64_C(30) * 86400)
+#define COUNT_LIFETIME_S (KAP_ACTION_LINK_VALID_S + 86400) /* longer than any link that could repeat an answer */
 
 enum { KEY_BYTES = 32 };
 
-static char *key_id(uint16_t number)
+static char *make_key_id(uint16_t number)
 {
     return kap_asprintf(KEY_PREFIX "%04x", number);
 }
@@ -29,13 +29,13 @@ static struct entry *new_entry(char *id, int64_t until_s)
 /* --- keys --- */
 
 /* With the lock held. The newest key if it still signs; else NULL. */
-static const struct entry *signing_key(struct kap_users *u, int64_t now_s)
+static const struct entry *find_signing_key(struct kap_users *u, int64_t now_s)
 {
     const struct entry *newest = NULL;
     void *p;
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
         const struct entry *e = p;
-        if (e->link_key && e->until_s > now_s + KAP_ACTION_LINK_LASTS_S && (!newest || e->until_s > newest->until_s))
+        if (e->link_key && e->until_s > now_s + KAP_ACTION_LINK_VALID_S && (!newest || e->until_s > newest->until_s))
             newest = e;
     }
     return newest;
@@ -51,33 +51,33 @@ static const struct entry *make_key(struct kap_users *u, int64_t now_s)
     do {
         kap_free(id);
         kap_random_system(&number, sizeof number);
-        id = key_id(number);
+        id = make_key_id(number);
     } while (kap_map_get(u->entries, kap_str(id)));
     kap_random_system(random, sizeof random);
     kap_base64url(&text, kap_strn((const char *)random, sizeof random));
-    struct entry *e = new_entry(id, now_s + SIGNS_S + KAP_ACTION_LINK_LASTS_S);
+    struct entry *e = new_entry(id, now_s + KEY_SIGNING_S + KAP_ACTION_LINK_VALID_S);
     e->link_key = kap_buf_take(&text);
-    e->unstored = true;
+    e->is_unstored = true;
     (void)kap_map_put(u->entries, kap_str(id), e);
     return e;
 }
 
-static uint16_t number_of(const struct entry *key)
+static uint16_t get_key_number(const struct entry *key)
 {
     return (uint16_t)strtoul(key->name + sizeof KEY_PREFIX - 1, NULL, 16);
 }
 
 bool kap_action_link_sign(struct kap_users *u, struct kap_action_link *a, int64_t now_s,
-                          char ret[KAP_ACTION_LINK_TOKEN + 1])
+                          char ret[KAP_ACTION_LINK_TOKEN_LEN + 1])
 {
     kap_lock(&u->lock);
-    const struct entry *key = signing_key(u, now_s);
+    const struct entry *key = find_signing_key(u, now_s);
     if (!key)
         key = make_key(u, now_s);
-    a->key = number_of(key);
-    a->expires_s = (uint32_t)(now_s + KAP_ACTION_LINK_LASTS_S);
+    a->key = get_key_number(key);
+    a->expires_s = (uint32_t)(now_s + KAP_ACTION_LINK_VALID_S);
     kap_action_link_write(a, kap_str(key->link_key), ret);
-    const bool stored = !key->unstored;
+    const bool stored = !key->is_unstored;
     kap_unlock(&u->lock);
     return stored;
 }
@@ -86,23 +86,23 @@ bool kap_action_link_check(struct kap_users *u, struct kap_str token, int64_t no
 {
     if (!kap_action_link_read(token, ret) || ret->expires_s <= now_s)
         return false;
-    KAP_AUTO_FREE char *id = key_id(ret->key);
+    KAP_AUTO_FREE char *id = make_key_id(ret->key);
     kap_lock(&u->lock);
     const struct entry *key = kap_map_get(u->entries, kap_str(id));
-    const bool good = key && key->link_key && key->until_s > now_s &&
-                      kap_action_link_is_signed(token, kap_str(key->link_key));
+    const bool is_valid = key && key->link_key && key->until_s > now_s &&
+                          kap_action_link_is_signed(token, kap_str(key->link_key));
     kap_unlock(&u->lock);
-    return good;
+    return is_valid;
 }
 
 /* --- the store --- */
 
-static bool is_unstored(const struct entry *e, int64_t now_s)
+static bool is_unstored_key(const struct entry *e, int64_t now_s)
 {
-    return e->link_key && e->unstored;
+    return e->link_key && e->is_unstored;
 }
 
-static bool is_over(const struct entry *e, int64_t now_s)
+static bool is_expired(const struct entry *e, int64_t now_s)
 {
     return !e->user && e->until_s && e->until_s <= now_s; /* sessions are removed by sessions.c */
 }
@@ -112,26 +112,26 @@ static bool is_key(const struct entry *e, int64_t now_s)
     return e->link_key != NULL;
 }
 
-static size_t find(struct kap_users *u, bool (*fits)(const struct entry *e, int64_t now_s), int64_t now_s,
-                   struct kap_arena *arena, struct kap_str **ret)
+static size_t collect_ids(struct kap_users *u, bool (*matches)(const struct entry *e, int64_t now_s), int64_t now_s,
+                          struct kap_arena *arena, struct kap_str **ret)
 {
     size_t n = 0;
     void *p;
     kap_lock(&u->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);)
-        if (fits(p, now_s))
+        if (matches(p, now_s))
             (*ret)[n++] = kap_arena_str(arena, kap_str(((const struct entry *)p)->name));
     kap_unlock(&u->lock);
     return n;
 }
 
-static enum kap_status drop_all(struct kap_users *u, bool (*fits)(const struct entry *e, int64_t now_s), int64_t now_s,
-                                struct kap_error *err)
+static enum kap_status drop_matching(struct kap_users *u, bool (*matches)(const struct entry *e, int64_t now_s),
+                                     int64_t now_s, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str *ids;
-    const size_t n = find(u, fits, now_s, arena, &ids);
+    const size_t n = collect_ids(u, matches, now_s, arena, &ids);
     for (size_t i = 0; i < n; i++)
         KAP_TRY(users_drop(u, ids[i], err));
     return KAP_OK;
@@ -141,7 +141,7 @@ static enum kap_status drop_all(struct kap_users *u, bool (*fits)(const struct e
 static enum kap_status store_key(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     struct entry *copy = NULL;
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, id);
     if (e) {
@@ -150,7 +150,7 @@ static enum kap_status store_key(struct kap_users *u, struct kap_str id, struct 
     }
     kap_unlock(&u->lock);
     const enum kap_status st = copy ? users_put(u, copy, err) : KAP_OK;
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
     return st;
 }
 
@@ -158,35 +158,35 @@ enum kap_status kap_action_link_keys_store(struct kap_users *u, int64_t now_s, s
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str *ids;
-    const size_t n = find(u, is_unstored, now_s, arena, &ids);
+    const size_t n = collect_ids(u, is_unstored_key, now_s, arena, &ids);
     for (size_t i = 0; i < n; i++)
         KAP_TRY(store_key(u, ids[i], err));
-    return drop_all(u, is_over, now_s, err);
+    return drop_matching(u, is_expired, now_s, err);
 }
 
 enum kap_status kap_action_link_keys_drop(struct kap_users *u, struct kap_error *err)
 {
-    return drop_all(u, is_key, 0, err);
+    return drop_matching(u, is_key, 0, err);
 }
 
 /* --- answers --- */
 
-static char *count_id(uint64_t alert)
+static char *make_count_id(uint64_t alert)
 {
     return kap_asprintf(COUNT_PREFIX "%016llx", (unsigned long long)alert);
 }
 
 struct counts {
-    uint32_t taken, silenced;
+    uint32_t acknowledged, silenced;
 };
 
-static struct counts counts_of(struct kap_users *u, const char *id)
+static struct counts get_counts(struct kap_users *u, const char *id)
 {
     struct counts ret = { 0 };
     kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
     if (e)
-        ret = (struct counts){ e->taken, e->silenced };
+        ret = (struct counts){ e->acknowledged, e->silenced };
     kap_unlock(&u->lock);
     return ret;
 }
@@ -196,30 +196,30 @@ static void add_acknowledgement(void *ctx, const struct kap_silence *s, const st
     kap_buf_addf(ctx, "%.*s %lld", KAP_STR_ARG(s->id), (long long)s->created_ns);
 }
 
-struct kap_action_link_state kap_action_link_state(struct kap_users *u, struct kap_silences *silences,
-                                                   struct kap_topics *topics, struct kap_str topic,
-                                                   struct kap_str event, int64_t now_ns)
+struct kap_action_link_state kap_action_link_get_state(struct kap_users *u, struct kap_silences *silences,
+                                                       struct kap_topics *topics, struct kap_str topic,
+                                                       struct kap_str event, int64_t now_ns)
 {
-    KAP_AUTO_FREE char *id = count_id(kap_action_link_alert(topic, event));
+    KAP_AUTO_FREE char *id = make_count_id(kap_action_link_alert(topic, event));
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    const struct counts counts = counts_of(u, id);
-    kap_buf_addf(&text, "%u ", counts.taken);
-    struct kap_alert_timestamps marks;
-    if (kap_topics_alert_timestamps(topics, (struct kap_row_name){ topic, event }, &marks))
-        (void)kap_silences_taken(silences, topic, event, &marks, now_ns, add_acknowledgement, &text);
+    const struct counts counts = get_counts(u, id);
+    kap_buf_addf(&text, "%u ", counts.acknowledged);
+    struct kap_alert_timestamps timestamps;
+    if (kap_topics_get_timestamps(topics, (struct kap_row_name){ topic, event }, &timestamps))
+        (void)kap_silences_find_ack(silences, topic, event, &timestamps, now_ns, add_acknowledgement, &text);
     return (struct kap_action_link_state){ (uint16_t)kap_str_hash(kap_buf_str(&text)), (uint8_t)counts.silenced };
 }
 
-enum kap_status kap_action_link_count(struct kap_users *u, uint64_t alert, bool silenced, int64_t now_s,
-                                      struct kap_error *err)
+enum kap_status kap_action_link_count_use(struct kap_users *u, uint64_t alert, bool silenced, int64_t now_s,
+                                          struct kap_error *err)
 {
-    char *id = count_id(alert);
-    const struct counts counts = counts_of(u, id);
-    struct entry *e = new_entry(id, now_s + COUNTED_S);
-    e->taken = counts.taken + !silenced;
+    char *id = make_count_id(alert);
+    const struct counts counts = get_counts(u, id);
+    struct entry *e = new_entry(id, now_s + COUNT_LIFETIME_S);
+    e->acknowledged = counts.acknowledged + !silenced;
     e->silenced = counts.silenced + silenced;
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     const enum kap_status st = users_put(u, e, err);
-    kap_unlock(&u->change);
-    return st == KAP_OK ? drop_all(u, is_over, now_s, err) : st;
+    kap_unlock(&u->change_lock);
+    return st == KAP_OK ? drop_matching(u, is_expired, now_s, err) : st;
 }

@@ -13,8 +13,9 @@
 struct kind {
     _Atomic(const struct kap_definition_type *) type; /* NULL: nobody uses this kind */
     void *ctx;                                        /* It is set before `type`. */
-    kap_mutex change; /* This member makes one change at a time, so the observer learns what each one has replaced. */
-    void *parsed;     /* of that change. The store's thread takes it while the one that holds `change` waits. */
+    kap_mutex
+        change_lock; /* This member makes one change at a time, so the observer learns what each one has replaced. */
+    void *parsed;    /* of that change. The store's thread takes it while the one that holds `change` waits. */
 };
 
 struct kap_definitions {
@@ -32,15 +33,15 @@ static bool is_letter(uint32_t rune)
 {
     static const struct {
         uint32_t first, last;
-    } no_letters[] = {
+    } non_letters[] = {
         { 0x80, 0xa9 },       { 0xab, 0xb4 },        { 0xb6, 0xb9 },     { 0xbb, 0xbf },     { 0xd7, 0xd7 },
         { 0xf7, 0xf7 },       { 0x2c2, 0x2c5 },      { 0x2d2, 0x2df },   { 0x300, 0x36f },   { 0x2000, 0x2070 },
         { 0x2072, 0x207e },   { 0x2080, 0x208f },    { 0x20a0, 0x2101 }, { 0x2190, 0x2bff }, { 0x2e00, 0x2e2e },
         { 0x3000, 0x3004 },   { 0x3007, 0x3030 },    { 0xe000, 0xf8ff }, { 0xfe00, 0xfe6f }, { 0xfff0, 0xffff },
         { 0x1f000, 0x1faff }, { 0xe0000, 0x10ffff },
     };
-    for (size_t i = 0; i < KAP_COUNT(no_letters); i++) {
-        if (rune >= no_letters[i].first && rune <= no_letters[i].last)
+    for (size_t i = 0; i < KAP_COUNT(non_letters); i++) {
+        if (rune >= non_letters[i].first && rune <= non_letters[i].last)
             return false;
     }
     return true;
@@ -70,7 +71,7 @@ struct kap_definitions *kap_definitions_new(const struct kap_definition_store *s
     struct kap_definitions *d = KAP_NEW(struct kap_definitions);
     d->store = *store;
     for (size_t i = 0; i < KAP_DEFINITION_KINDS; i++)
-        kap_mutex_init(&d->kinds[i].change, "definitions:change");
+        kap_mutex_init(&d->kinds[i].change_lock, "definitions:change");
     return d;
 }
 
@@ -79,7 +80,7 @@ void kap_definitions_free(struct kap_definitions *d)
     if (!d)
         return;
     for (size_t i = 0; i < KAP_DEFINITION_KINDS; i++)
-        kap_mutex_destroy(&d->kinds[i].change);
+        kap_mutex_destroy(&d->kinds[i].change_lock);
     kap_free(d);
 }
 
@@ -98,8 +99,8 @@ void kap_definitions_observe(struct kap_definitions *d, kap_definition_observer_
 
 /* A definition that cannot be used is only logged, because it must not keep the others from taking effect. `json` NULL:
  * a deletion. `parsed` NULL: it is not parsed yet. */
-static void apply(const struct kap_definition_type *type, void *ctx, struct kap_str id, const struct kap_str *json,
-                  void *parsed)
+static void apply_definition(const struct kap_definition_type *type, void *ctx, struct kap_str id,
+                             const struct kap_str *json, void *parsed)
 {
     struct kap_error err;
     if (!json) {
@@ -109,7 +110,7 @@ static void apply(const struct kap_definition_type *type, void *ctx, struct kap_
     if ((parsed || type->parse(ctx, id, *json, &parsed, &err) == KAP_OK) &&
         type->apply(ctx, id, parsed, &err) == KAP_OK)
         return;
-    kap_log(KAP_LOG_ERROR, type->service, type->unusable, kap_kv_n("id", id), kap_kv_s("err", err.msg));
+    kap_log(KAP_LOG_ERROR, type->service, type->unusable_message, kap_kv_n("id", id), kap_kv_s("err", err.msg));
     if (type->removes_unusable)
         type->remove(ctx, id);
 }
@@ -122,7 +123,7 @@ struct loading {
 static bool load_one(void *arg, struct kap_str id, struct kap_str json)
 {
     const struct loading *l = arg;
-    apply(l->type, l->ctx, id, &json, NULL);
+    apply_definition(l->type, l->ctx, id, &json, NULL);
     return true;
 }
 
@@ -156,7 +157,8 @@ void kap_definitions_changed(struct kap_definitions *d, enum kap_definition_kind
     if (type && type->changed)
         type->changed(d->kinds[kind].ctx, kind, id, change == KAP_CHANGED_ELSEWHERE);
     else if (type && change != KAP_CHANGE_IS_VOID)
-        apply(type, d->kinds[kind].ctx, id, json, change == KAP_CHANGED_HERE ? KAP_STEAL(d->kinds[kind].parsed) : NULL);
+        apply_definition(type, d->kinds[kind].ctx, id, json,
+                         change == KAP_CHANGED_HERE ? KAP_STEAL(d->kinds[kind].parsed) : NULL);
 }
 
 void kap_definitions_apply(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id)
@@ -167,7 +169,7 @@ void kap_definitions_apply(struct kap_definitions *d, enum kap_definition_kind k
     const struct kap_str json = kap_buf_str(&text);
     /* After any other result the server stops. It reads the definition at its next start. */
     if (st == KAP_OK || st == KAP_ENOTFOUND)
-        apply(type, d->kinds[kind].ctx, id, st == KAP_OK ? &json : NULL, NULL);
+        apply_definition(type, d->kinds[kind].ctx, id, st == KAP_OK ? &json : NULL, NULL);
 }
 
 /* --- reading and changing --- */
@@ -186,8 +188,8 @@ enum kap_status kap_definitions_each(struct kap_definitions *d, enum kap_definit
 
 /* The text is parsed here and not on the control loop. So nothing is stored that cannot be read, and a definition that
  * makes the parser hang leaves this member able to delete it. */
-static enum kap_status store(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
-                             struct kap_str json, struct kap_error *err)
+static enum kap_status parse_and_store(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                       struct kap_str json, struct kap_error *err)
 {
     struct kind *k = &d->kinds[kind];
     const struct kap_definition_type *type = atomic_load(&k->type);
@@ -201,29 +203,29 @@ static enum kap_status store(struct kap_definitions *d, enum kap_definition_kind
 }
 
 /* `json` NULL: a deletion. */
-static enum kap_status change(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
-                              const struct kap_str *json, struct kap_error *err)
+static enum kap_status change_definition(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                         const struct kap_str *json, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf before = { 0 };
     enum kap_status st = KAP_OK;
-    kap_lock(&d->kinds[kind].change);
+    kap_lock(&d->kinds[kind].change_lock);
     if (kap_definitions_get(d, kind, id, &before, NULL) != KAP_ENOTFOUND || json) {
-        st = json ? store(d, kind, id, *json, err) : d->store.drop(d->store.ctx, kind, id, err);
+        st = json ? parse_and_store(d, kind, id, *json, err) : d->store.drop(d->store.ctx, kind, id, err);
         if (st == KAP_OK && d->observer)
             d->observer(d->observer_ctx, kind, id, kap_buf_str(&before), json ? *json : KAP_STR(""));
     }
-    kap_unlock(&d->kinds[kind].change);
+    kap_unlock(&d->kinds[kind].change_lock);
     return st;
 }
 
 enum kap_status kap_definitions_put(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                     struct kap_str json, struct kap_error *err)
 {
-    return change(d, kind, id, &json, err);
+    return change_definition(d, kind, id, &json, err);
 }
 
 enum kap_status kap_definitions_drop(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                      struct kap_error *err)
 {
-    return change(d, kind, id, NULL, err);
+    return change_definition(d, kind, id, NULL, err);
 }

@@ -29,7 +29,7 @@ struct kap_definitions;
 struct kap_definition_folder; /* config/definitions/files.h */
 
 struct kap_definition_type {
-    const char *service, *unusable; /* the log's service and message for a definition that cannot be used */
+    const char *service, *unusable_message; /* the log's service and message for a definition that cannot be used */
     /* Such a definition also ends the one before it. Otherwise that one stays in effect until the next start. */
     bool removes_unusable;
     /* Reads the text, and changes nothing. For a change of this member it runs first, on the thread that makes it. */
@@ -105,7 +105,7 @@ void kap_definitions_changed(struct kap_definitions *d, enum kap_definition_kind
                              const struct kap_str *json, enum kap_definition_change change);
 
 /* A registry on a store in memory. Owned; free with kap_definitions_memory_free(). */
-struct kap_definitions *kap_definitions_memory(void);
+struct kap_definitions *kap_definitions_memory_new(void);
 void kap_definitions_memory_free(struct kap_definitions *d);
 
 /* IDs of tasks, templates, topics and handlers: one or more of letters (any script), digits, '-', '.', '_'.

@@ -10,22 +10,22 @@
 
 #include <string.h>
 
-#define FIRST_LINES 100
+#define MAX_EXPLAINED_LINES 100
 
-static const char *const members[] = { "vars",  "options", "id",   "template-id", "db",    "rp",
-                                       "dbrps", "topic",   "kind", "match",       "title", "text" };
-enum { NOT_TEXTS = 2 };
+static const char *const known_keys[] = { "vars",  "options", "id",   "template-id", "db",    "rp",
+                                          "dbrps", "topic",   "kind", "match",       "title", "text" };
+enum { NON_STRING_KEYS = 2 };
 
 /* Their values are texts, whatever they look like. */
-static bool is_name(const char *key)
+static bool is_string_key(const char *key)
 {
-    for (size_t i = NOT_TEXTS; i < KAP_COUNT(members); i++)
-        if (strcasecmp(key, members[i]) == 0)
+    for (size_t i = NON_STRING_KEYS; i < KAP_COUNT(known_keys); i++)
+        if (strcasecmp(key, known_keys[i]) == 0)
             return true;
     return false;
 }
 
-enum kap_status kap_no_object(struct kap_str text, struct kap_error *err)
+enum kap_status kap_fail_not_an_object(struct kap_str text, struct kap_error *err)
 {
     enum { SHOWN = 30 };
     KAP_AUTO_BUF struct kap_buf why = { 0 };
@@ -34,7 +34,7 @@ enum kap_status kap_no_object(struct kap_str text, struct kap_error *err)
     uint32_t rune;
     for (size_t width; n < s.n && n < SHOWN && s.p[n] != '\n'; n += width)
         width = KAP_MAX(kap_utf8_decode(s.p + n, s.n - n, &rune), 1);
-    for (size_t line = 1; why.n == 0 && line <= FIRST_LINES; line++)
+    for (size_t line = 1; why.n == 0 && line <= MAX_EXPLAINED_LINES; line++)
         kap_text_explain_line(text, line, &why);
     return kap_fail(err, KAP_EINVAL, "must hold an object, with lines like \"id: cpu\", but begins with \"%.*s\"%s",
                     (int)n, s.p, kap_buf_str(&why).p);
@@ -42,17 +42,17 @@ enum kap_status kap_no_object(struct kap_str text, struct kap_error *err)
 
 /* --- documents of a file --- */
 
-static bool is_border(struct kap_str line)
+static bool is_separator(struct kap_str line)
 {
     return (kap_str_has_prefix(line, KAP_STR("---")) || kap_str_has_prefix(line, KAP_STR("..."))) &&
            (line.n == 3 || strchr(" \t\r", line.p[3]));
 }
 
 /* "---" that opens one, remarks and directives say nothing yet. */
-static bool says_nothing(struct kap_str line)
+static bool has_no_content(struct kap_str line)
 {
     struct kap_str s = line;
-    if (is_border(line))
+    if (is_separator(line))
         s = kap_strn(line.p + 3, line.n - 3);
     s = kap_str_trim(s);
     return s.n == 0 || s.p[0] == '#' || line.p[0] == '%';
@@ -60,7 +60,7 @@ static bool says_nothing(struct kap_str line)
 
 struct document {
     size_t from, to; /* in the text */
-    bool says_something;
+    bool has_content;
 };
 
 /* The next one from there on. False: there is none. */
@@ -70,20 +70,20 @@ static bool next_document(struct kap_str text, size_t from, struct document *ret
     for (size_t at = from; at < text.n;) {
         const char *end = memchr(text.p + at, '\n', text.n - at);
         const struct kap_str line = kap_strn(text.p + at, end ? (size_t)(end - text.p) - at : text.n - at);
-        if (is_border(line) && ret->says_something) {
+        if (is_separator(line) && ret->has_content) {
             ret->to = at;
             break;
         }
-        if (is_border(line)) /* what came before it said nothing */
+        if (is_separator(line)) /* what came before it said nothing */
             ret->from = at;
-        ret->says_something = ret->says_something || !says_nothing(line);
+        ret->has_content = ret->has_content || !has_no_content(line);
         at += line.n + 1;
     }
-    return ret->says_something;
+    return ret->has_content;
 }
 
 /* With an empty line for each that stands before it in the file, so that messages name the file's. */
-static struct kap_str document_text(struct kap_str text, const struct document *d, struct kap_buf *out)
+static struct kap_str get_document_text(struct kap_str text, const struct document *d, struct kap_buf *out)
 {
     if (d->from == 0 && d->to == text.n)
         return text;
@@ -108,15 +108,15 @@ static size_t line_at(struct kap_str text, size_t at)
 static enum kap_status read_object(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     json_t *tree = NULL;
-    KAP_TRY(kap_yaml_read(text, is_name, &tree, err));
+    KAP_TRY(kap_yaml_read(text, is_string_key, &tree, err));
     if (!json_is_object(tree)) {
         json_decref(tree);
-        return kap_no_object(text, err);
+        return kap_fail_not_an_object(text, err);
     }
-    kap_json_name_members(tree, members, KAP_COUNT(members));
+    kap_json_name_members(tree, known_keys, KAP_COUNT(known_keys));
     const json_t *dbrps = json_object_get(tree, "dbrps");
     for (size_t i = 0; i < json_array_size(dbrps); i++)
-        kap_json_name_members(json_array_get(dbrps, i), members, KAP_COUNT(members));
+        kap_json_name_members(json_array_get(dbrps, i), known_keys, KAP_COUNT(known_keys));
     *ret = tree;
     return KAP_OK;
 }
@@ -130,7 +130,7 @@ enum kap_status kap_single_file_read(struct kap_str text, const char *what, json
     return read_object(text, ret, err);
 }
 
-static const struct kap_handler_type *type_of(const char *kind)
+static const struct kap_handler_type *find_handler_type(const char *kind)
 {
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++)
         if (kind && strcmp((*t)->kind, kind) == 0)
@@ -138,7 +138,7 @@ static const struct kap_handler_type *type_of(const char *kind)
     return NULL;
 }
 
-static bool is_duration(const struct kap_handler_type *type, const char *key)
+static bool is_duration_option(const struct kap_handler_type *type, const char *key)
 {
     for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++)
         if (p->kind == KAP_PROP_DURATION && p->option && kap_bind_key_is(kap_str(key), p->option))
@@ -147,9 +147,9 @@ static bool is_duration(const struct kap_handler_type *type, const char *key)
 }
 
 /* People write "30s", definitions have nanoseconds. What is no duration is left for the definition's reader to refuse. */
-static void read_durations(json_t *tree)
+static void convert_durations(json_t *tree)
 {
-    const struct kap_handler_type *type = type_of(json_string_value(json_object_get(tree, "kind")));
+    const struct kap_handler_type *type = find_handler_type(json_string_value(json_object_get(tree, "kind")));
     json_t *options = json_object_get(tree, "options"), *value;
     const char *key;
     void *next;
@@ -159,7 +159,7 @@ static void read_durations(json_t *tree)
     {
         int64_t ns;
         const struct kap_str text = kap_str(json_is_string(value) ? json_string_value(value) : "");
-        if (is_duration(type, key) && kap_parse_typed_duration(text, &ns, NULL) == KAP_OK)
+        if (is_duration_option(type, key) && kap_parse_typed_duration(text, &ns, NULL) == KAP_OK)
             json_object_set_new(options, key, json_integer(ns));
     }
 }
@@ -172,10 +172,10 @@ enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct 
     json_t *list = json_array(), *tree;
     if (!next_document(text, 0, &d))
         st = read_object(text, &tree, err); /* which says what is wrong */
-    for (bool more = d.says_something; more && st == KAP_OK; more = next_document(text, d.to, &d)) {
-        st = read_object(document_text(text, &d, &one), &tree, err);
+    for (bool more = d.has_content; more && st == KAP_OK; more = next_document(text, d.to, &d)) {
+        st = read_object(get_document_text(text, &d, &one), &tree, err);
         if (st == KAP_OK) {
-            read_durations(tree);
+            convert_durations(tree);
             json_array_append_new(list, tree);
         }
     }

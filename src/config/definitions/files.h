@@ -13,7 +13,7 @@ enum kap_status kap_single_file_read(struct kap_str text, const char *what, json
 /* A list: a file may hold several handlers, parted by lines of "---". */
 enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct kap_error *err);
 /* What such a text is wrong with that holds no object. */
-enum kap_status kap_no_object(struct kap_str text, struct kap_error *err);
+enum kap_status kap_fail_not_an_object(struct kap_str text, struct kap_error *err);
 
 /* --- the load directory --- */
 
@@ -25,7 +25,7 @@ struct kap_definition_file {
 };
 
 /* Defines what a file says, and sets *changed unless it was defined so already. `ctx` is that of the kind. */
-typedef enum kap_status (*kap_definition_take_fn)(void *ctx, const struct kap_definition_file *f, bool *changed,
+typedef enum kap_status (*kap_definition_load_fn)(void *ctx, const struct kap_definition_file *f, bool *changed,
                                                   struct kap_error *err);
 
 struct kap_definition_folder {
@@ -33,7 +33,7 @@ struct kap_definition_folder {
     /* All folders are loaded by the first, and then what has lost its file is deleted by the second, the lowest first. */
     int load_rank, drop_rank;
     bool text_has_ids;                             /* Otherwise the name of a file is the ID of its definition. */
-    kap_definition_take_fn take_script, take_tree; /* for .tick, and for .json, .yaml and .yml; NULL: it has none */
+    kap_definition_load_fn load_script, load_tree; /* for .tick, and for .json, .yaml and .yml; NULL: it has none */
     enum kap_status (*drop)(void *ctx, struct kap_str id, struct kap_error *err);
     const char *extension; /* a further one for take_tree, or NULL */
 };

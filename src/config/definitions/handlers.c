@@ -8,16 +8,16 @@
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    kap_mutex change; /* It is held from the check whether an ID is taken to the change. */
+    kap_mutex change_lock; /* It is held from the check whether an ID is taken to the change. */
 };
 
-static void key_of(struct kap_buf *b, struct kap_str topic, struct kap_str id)
+static void make_key(struct kap_buf *b, struct kap_str topic, struct kap_str id)
 {
     kap_buf_addf(b, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id));
 }
 
 /* "TOPIC/HANDLER"; neither has a '/'. */
-static bool split(struct kap_str key, struct kap_str *topic, struct kap_str *id)
+static bool split_key(struct kap_str key, struct kap_str *topic, struct kap_str *id)
 {
     const char *slash = memchr(key.p, '/', key.n);
     if (slash == NULL)
@@ -27,8 +27,8 @@ static bool split(struct kap_str key, struct kap_str *topic, struct kap_str *id)
     return true;
 }
 
-static enum kap_status decode(struct kap_str topic, struct kap_str text, struct kap_handler_spec *ret,
-                              struct kap_error *err)
+static enum kap_status decode_spec(struct kap_str topic, struct kap_str text, struct kap_handler_spec *ret,
+                                   struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(topic.p, topic.n);
     json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
@@ -37,29 +37,30 @@ static enum kap_status decode(struct kap_str topic, struct kap_str text, struct 
     return st;
 }
 
-static enum kap_status parse(void *ctx, struct kap_str key, struct kap_str json, void **ret, struct kap_error *err)
+static enum kap_status parse_handler(void *ctx, struct kap_str key, struct kap_str json, void **ret,
+                                     struct kap_error *err)
 {
     struct kap_str topic, id;
     struct kap_handler_spec spec;
-    if (!split(key, &topic, &id))
+    if (!split_key(key, &topic, &id))
         return kap_fail(err, KAP_EINVAL, "its ID names no topic");
-    KAP_TRY(decode(topic, json, &spec, err));
+    KAP_TRY(decode_spec(topic, json, &spec, err));
     struct kap_handler_spec *parsed = *ret = KAP_NEW(struct kap_handler_spec);
     *parsed = spec;
     return KAP_OK;
 }
 
-static void discard(void *parsed)
+static void discard_handler(void *parsed)
 {
     kap_handler_spec_done(parsed);
     kap_free(parsed);
 }
 
-static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
+static enum kap_status apply_handler(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
 {
     const struct kap_topic_handlers *h = ctx;
     const enum kap_status st = kap_topics_put_handler(h->topics, parsed, err);
-    discard(parsed);
+    discard_handler(parsed);
     return st;
 }
 
@@ -67,70 +68,70 @@ static void remove_handler(void *ctx, struct kap_str key)
 {
     const struct kap_topic_handlers *h = ctx;
     struct kap_str topic, id;
-    if (split(key, &topic, &id))
+    if (split_key(key, &topic, &id))
         kap_topics_delete_handler(h->topics, topic, id);
 }
 
 /* --- files of the load directory, each with any number of handlers --- */
 
 /* Rules that the file does not set are the defaults of a new handler, which the server has added. */
-static bool same_rules(const struct kap_handler_rules *had, const struct kap_handler_rules *wanted)
+static bool are_rules_equal(const struct kap_handler_rules *stored, const struct kap_handler_rules *wanted)
 {
     KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
     struct kap_handler_rules all = *wanted;
     struct kap_json j;
     if (all.end == KAP_END_UNSET)
-        all.end = had->end;
+        all.end = stored->end;
     kap_json_init(&j, &a, false);
     kap_json_object(&j);
-    kap_handler_rules_json(had, &j);
+    kap_handler_rules_json(stored, &j);
     kap_json_init(&j, &b, false);
     kap_json_object(&j);
     kap_handler_rules_json(&all, &j);
     return kap_str_eq(kap_buf_str(&a), kap_buf_str(&b));
 }
 
-static bool same_handler(const struct kap_handler_spec *a, const struct kap_handler_spec *b)
+static bool are_handlers_equal(const struct kap_handler_spec *a, const struct kap_handler_spec *b)
 {
     return strcmp(a->kind, b->kind) == 0 && strcmp(a->match, b->match) == 0 && a->concurrency == b->concurrency &&
-           a->rate_limit == b->rate_limit && same_rules(&a->rules, &b->rules) &&
+           a->rate_limit == b->rate_limit && are_rules_equal(&a->rules, &b->rules) &&
            kap_str_eq(kap_str(a->title), kap_str(b->title)) && kap_str_eq(kap_str(a->text), kap_str(b->text)) &&
            (json_equal(a->options, b->options) ||
             (json_object_size(a->options) == 0 && json_object_size(b->options) == 0));
 }
 
-static enum kap_status take_spec(struct kap_topic_handlers *h, const struct kap_handler_spec *spec, bool *changed,
-                                 struct kap_error *err)
+static enum kap_status store_if_changed(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
+                                        bool *changed, struct kap_error *err)
 {
     struct kap_handler_spec old;
     KAP_TRY(kap_handler_spec_check(spec, err));
-    const enum kap_status there = kap_topic_handlers_get(h, kap_str(spec->topic), kap_str(spec->id), &old, err);
-    if (there != KAP_OK && there != KAP_ENOTFOUND)
-        return there;
-    if (there == KAP_OK) {
-        const bool is_same = same_handler(&old, spec);
+    const enum kap_status lookup = kap_topic_handlers_get(h, kap_str(spec->topic), kap_str(spec->id), &old, err);
+    if (lookup != KAP_OK && lookup != KAP_ENOTFOUND)
+        return lookup;
+    if (lookup == KAP_OK) {
+        const bool is_same = are_handlers_equal(&old, spec);
         kap_handler_spec_done(&old);
         if (is_same)
             return KAP_OK;
     }
     *changed = true;
-    return kap_topic_handlers_put(h, spec, there == KAP_OK ? spec->id : NULL, err);
+    return kap_topic_handlers_put(h, spec, lookup == KAP_OK ? spec->id : NULL, err);
 }
 
-static enum kap_status take_one(struct kap_topic_handlers *h, const json_t *tree, json_t *ids, bool *changed,
-                                struct kap_error *err)
+static enum kap_status load_handler(struct kap_topic_handlers *h, const json_t *tree, json_t *ids, bool *changed,
+                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     struct kap_handler_spec spec;
     KAP_TRY(kap_handler_spec_read(tree, NULL, &spec, err));
-    const enum kap_status st = take_spec(h, &spec, changed, err);
-    key_of(&key, kap_str(spec.topic), kap_str(spec.id));
+    const enum kap_status st = store_if_changed(h, &spec, changed, err);
+    make_key(&key, kap_str(spec.topic), kap_str(spec.id));
     json_object_set_new(ids, key.p, json_true());
     kap_handler_spec_done(&spec);
     return st;
 }
 
-static enum kap_status take_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+static enum kap_status load_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     json_t *list = NULL;
     KAP_TRY(kap_handler_file_read(f->text, &list, err));
@@ -138,7 +139,7 @@ static enum kap_status take_file(void *ctx, const struct kap_definition_file *f,
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
         st = kap_references_resolve(json_object_get(json_array_get(list, i), "options"), f->path, err);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
-        st = take_one(ctx, json_array_get(list, i), f->ids, changed, err);
+        st = load_handler(ctx, json_array_get(list, i), f->ids, changed, err);
     json_decref(list);
     return st;
 }
@@ -146,12 +147,12 @@ static enum kap_status take_file(void *ctx, const struct kap_definition_file *f,
 static enum kap_status drop_loaded(void *ctx, struct kap_str key, struct kap_error *err)
 {
     struct kap_str topic, id;
-    return split(key, &topic, &id) ? kap_topic_handlers_drop(ctx, topic, id, err) : KAP_OK;
+    return split_key(key, &topic, &id) ? kap_topic_handlers_drop(ctx, topic, id, err) : KAP_OK;
 }
 
 /* They are loaded after the schedules that they name, and deleted after the tasks whose alerts they get. */
 static const struct kap_definition_folder folders[] = {
-    { "handlers", .load_rank = 5, .drop_rank = 5, .text_has_ids = true, .take_tree = take_file, .drop = drop_loaded },
+    { "handlers", .load_rank = 5, .drop_rank = 5, .text_has_ids = true, .load_tree = load_file, .drop = drop_loaded },
     { 0 },
 };
 
@@ -159,10 +160,10 @@ static const struct kap_definition_folder folders[] = {
 
 static const struct kap_definition_type type = {
     .service = "alert",
-    .unusable = "cannot use a handler's definition",
-    .parse = parse,
-    .apply = apply,
-    .discard = discard,
+    .unusable_message = "cannot use a handler's definition",
+    .parse = parse_handler,
+    .apply = apply_handler,
+    .discard = discard_handler,
     .remove = remove_handler,
     .folders = folders,
 };
@@ -173,7 +174,7 @@ enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, stru
     struct kap_topic_handlers *h = KAP_NEW(struct kap_topic_handlers);
     h->definitions = definitions;
     h->topics = topics;
-    kap_mutex_init(&h->change, "definitions/handlers:change");
+    kap_mutex_init(&h->change_lock, "definitions/handlers:change");
     const enum kap_status st = kap_definitions_register(definitions, KAP_DEFINITION_HANDLER, &type, h, err);
     if (st != KAP_OK) {
         kap_topic_handlers_free(h);
@@ -188,19 +189,19 @@ void kap_topic_handlers_free(struct kap_topic_handlers *h)
     if (h == NULL)
         return;
     kap_definitions_unregister(h->definitions, KAP_DEFINITION_HANDLER);
-    kap_mutex_destroy(&h->change);
+    kap_mutex_destroy(&h->change_lock);
     kap_free(h);
 }
 
-static enum kap_status drop(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
-                            struct kap_error *err)
+static enum kap_status drop_handler(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
+                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    key_of(&key, topic, id);
+    make_key(&key, topic, id);
     return kap_definitions_drop(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), err);
 }
 
-static bool had_always_end(struct kap_topic_handlers *h, const char *topic, const char *id)
+static bool gets_all_recoveries(struct kap_topic_handlers *h, const char *topic, const char *id)
 {
     struct kap_handler_spec old;
     if (kap_topic_handlers_get(h, kap_str(topic), kap_str(id), &old, NULL) != KAP_OK)
@@ -211,20 +212,20 @@ static bool had_always_end(struct kap_topic_handlers *h, const char *topic, cons
 }
 
 /* Handlers that were there before always-end keep to their match. */
-static struct kap_handler_spec with_defaults(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
-                                             const char *old_id)
+static struct kap_handler_spec apply_defaults(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
+                                              const char *old_id)
 {
     struct kap_handler_spec ret = *spec;
     if (ret.rules.end == KAP_END_UNSET && *ret.match && kap_topics_sends_incidents(h->topics, spec) &&
-        (!old_id || had_always_end(h, spec->topic, old_id)))
+        (!old_id || gets_all_recoveries(h, spec->topic, old_id)))
         ret.rules.end = KAP_END_ALWAYS;
     return ret;
 }
 
-static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handler_spec *given, const char *old_id,
-                           struct kap_error *err)
+static enum kap_status put_handler(struct kap_topic_handlers *h, const struct kap_handler_spec *given,
+                                   const char *old_id, struct kap_error *err)
 {
-    const struct kap_handler_spec all = with_defaults(h, given, old_id), *spec = &all; /* borrows from `given` */
+    const struct kap_handler_spec all = apply_defaults(h, given, old_id), *spec = &all; /* borrows from `given` */
     const bool renamed = old_id && strcmp(old_id, spec->id) != 0;
     const enum kap_status st = kap_topics_check_handler(h->topics, spec, old_id == NULL || renamed, err);
     if (st == KAP_EEXIST && renamed)
@@ -234,28 +235,28 @@ static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handle
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     struct kap_json j;
-    key_of(&key, kap_str(spec->topic), kap_str(spec->id));
+    make_key(&key, kap_str(spec->topic), kap_str(spec->id));
     kap_json_init(&j, &json, false);
     kap_handler_spec_json(spec, &j);
     KAP_TRY(kap_definitions_put(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), kap_buf_str(&json), err));
-    return renamed ? drop(h, kap_str(spec->topic), kap_str(old_id), err) : KAP_OK;
+    return renamed ? drop_handler(h, kap_str(spec->topic), kap_str(old_id), err) : KAP_OK;
 }
 
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                        const char *old_id, struct kap_error *err)
 {
-    kap_lock(&h->change);
-    const enum kap_status st = put(h, spec, old_id, err);
-    kap_unlock(&h->change);
+    kap_lock(&h->change_lock);
+    const enum kap_status st = put_handler(h, spec, old_id, err);
+    kap_unlock(&h->change_lock);
     return st;
 }
 
 enum kap_status kap_topic_handlers_drop(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                         struct kap_error *err)
 {
-    kap_lock(&h->change);
-    const enum kap_status st = drop(h, topic, id, err);
-    kap_unlock(&h->change);
+    kap_lock(&h->change_lock);
+    const enum kap_status st = drop_handler(h, topic, id, err);
+    kap_unlock(&h->change_lock);
     return st;
 }
 
@@ -264,7 +265,7 @@ enum kap_status kap_topic_handlers_get(struct kap_topic_handlers *h, struct kap_
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     KAP_AUTO_BUF struct kap_buf json = { 0 };
-    key_of(&key, topic, id);
+    make_key(&key, topic, id);
     KAP_TRY(kap_definitions_get(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), &json, err));
-    return decode(topic, kap_buf_str(&json), ret, err);
+    return decode_spec(topic, kap_buf_str(&json), ret, err);
 }

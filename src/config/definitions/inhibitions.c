@@ -13,14 +13,14 @@ static enum kap_status add_equal_label(struct kap_inhibition *in, struct kap_str
     if (name.n == 0 || memchr(name.p, ',', name.n) || memchr(name.p, '=', name.n))
         return kap_fail(err, KAP_EINVAL, "\"%.*s\" is not the name of one label: write a list, [alertname, host]",
                         KAP_STR_ARG(name));
-    in->equal = KAP_ARENA_ROOM(in->arena, in->equal, in->nequal);
+    in->equal = KAP_ARENA_GROW(in->arena, in->equal, in->nequal);
     in->equal[in->nequal++] = kap_arena_str(in->arena, name);
     return KAP_OK;
 }
 
 /* `side` NULL: the texts are the equal labels. */
-static enum kap_status read_texts(struct kap_inhibition *in, const json_t *texts, struct kap_matcher_list *side,
-                                  struct kap_error *err)
+static enum kap_status read_strings(struct kap_inhibition *in, const json_t *texts, struct kap_matcher_list *side,
+                                    struct kap_error *err)
 {
     if (!side && json_is_null(texts))
         return KAP_OK;
@@ -49,7 +49,7 @@ static enum kap_status read_members(struct kap_inhibition *in, struct kap_str id
                                                                      : NULL;
         if (!side && strcmp(key, "equal") != 0)
             return kap_fail(err, KAP_EINVAL, "unknown key \"%s\": an inhibition has source, target and equal", key);
-        if (read_texts(in, json_object_iter_value(it), side, err) != KAP_OK)
+        if (read_strings(in, json_object_iter_value(it), side, err) != KAP_OK)
             return kap_wrap(err, "%s", key);
     }
     if (!json_object_get(body, "source") || !json_object_get(body, "target"))
@@ -120,7 +120,7 @@ enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *
     return kap_definitions_put(st->definitions, KAP_DEFINITION_INHIBITION, id, kap_str(json), err);
 }
 
-static enum kap_status take_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+static enum kap_status load_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     return kap_stored_inhibitions_put(ctx, f->name, f->text, changed, err);
 }
@@ -149,13 +149,13 @@ static void discard_inhibition(void *parsed)
 
 /* Inhibitions come before the tasks and handlers whose notifications they hold back, and go after them. */
 static const struct kap_definition_folder folders[] = {
-    { "inhibitions", .load_rank = 0, .drop_rank = 9, .take_tree = take_file, .drop = drop_loaded },
+    { "inhibitions", .load_rank = 0, .drop_rank = 9, .load_tree = load_file, .drop = drop_loaded },
     { 0 },
 };
 
 static const struct kap_definition_type type = {
     .service = "alert",
-    .unusable = "cannot use an inhibition",
+    .unusable_message = "cannot use an inhibition",
     .removes_unusable = true,
     .parse = parse_text,
     .apply = apply_inhibition,

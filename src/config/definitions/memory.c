@@ -16,7 +16,7 @@ struct memory {
 };
 
 /* Where the ID is, or would go. */
-static size_t find(const struct memory *m, enum kap_definition_kind kind, struct kap_str id, bool *ret_found)
+static size_t find_index(const struct memory *m, enum kap_definition_kind kind, struct kap_str id, bool *ret_found)
 {
     size_t low = 0, high = m->n[kind];
     while (low < high) {
@@ -36,7 +36,7 @@ static enum kap_status memory_put(void *ctx, enum kap_definition_kind kind, stru
     struct memory *m = ctx;
     bool found;
     kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
+    const size_t at = find_index(m, kind, id, &found);
     if (found) {
         kap_free(m->entries[kind][at].json);
     } else {
@@ -57,7 +57,7 @@ static enum kap_status memory_get(void *ctx, enum kap_definition_kind kind, stru
     struct memory *m = ctx;
     bool found;
     kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
+    const size_t at = find_index(m, kind, id, &found);
     if (found)
         kap_buf_adds(ret, m->entries[kind][at].json);
     kap_unlock(&m->lock);
@@ -69,7 +69,7 @@ static enum kap_status memory_drop(void *ctx, enum kap_definition_kind kind, str
     struct memory *m = ctx;
     bool found;
     kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
+    const size_t at = find_index(m, kind, id, &found);
     if (found) {
         kap_free(m->entries[kind][at].id);
         kap_free(m->entries[kind][at].json);
@@ -103,7 +103,7 @@ static enum kap_status memory_each(void *ctx, enum kap_definition_kind kind, kap
     return KAP_OK;
 }
 
-struct kap_definitions *kap_definitions_memory(void)
+struct kap_definitions *kap_definitions_memory_new(void)
 {
     struct memory *m = KAP_NEW(struct memory);
     kap_mutex_init(&m->lock, "definitions");

@@ -13,31 +13,31 @@
 
 struct kap_overrides {
     struct kap_overrides_options opt;
-    kap_mutex change; /* one update of this member at a time */
+    kap_mutex change_lock; /* one update of this member at a time */
     _Atomic(const struct kap_config *) current, base;
-    struct kap_config **made; /* all that were current, freed at the end; of the store's thread */
-    size_t nmade, made_cap;
+    struct kap_config **owned; /* all that were current, freed at the end; of the store's thread */
+    size_t nowned, owned_cap;
 };
 
-static const struct kap_config *base_of(const struct kap_overrides *o)
+static const struct kap_config *get_base(const struct kap_overrides *o)
 {
     return atomic_load(&o->base);
 }
 
 /* --- what is stored: {"create": true, "options": {..}} --- */
 
-struct item {
+struct stored_override {
     struct kap_config_change change;
     json_t *json; /* holds the options */
     char *id;     /* "SECTION/ELEMENT"; holds the names */
 };
 
-struct list {
-    struct item *v;
+struct override_list {
+    struct stored_override *v;
     size_t n, cap;
 };
 
-static void list_done(struct list *l)
+static void list_done(struct override_list *l)
 {
     for (size_t i = 0; i < l->n; i++) {
         json_decref(l->v[i].json);
@@ -46,11 +46,11 @@ static void list_done(struct list *l)
     kap_free(l->v);
 }
 
-static void list_add(struct list *l, struct kap_str id, json_t *json)
+static void list_add(struct override_list *l, struct kap_str id, json_t *json)
 {
     KAP_GROW(l->v, l->cap, l->n + 1);
-    struct item *item = &l->v[l->n++];
-    *item = (struct item){ .json = json, .id = kap_strndup(id.p, id.n) };
+    struct stored_override *item = &l->v[l->n++];
+    *item = (struct stored_override){ .json = json, .id = kap_strndup(id.p, id.n) };
     const char *slash = strchr(item->id, '/');
     const size_t section = slash ? (size_t)(slash - item->id) : strlen(item->id);
     item->change = (struct kap_config_change){
@@ -61,9 +61,9 @@ static void list_add(struct list *l, struct kap_str id, json_t *json)
     };
 }
 
-static bool read_one(void *ctx, struct kap_str id, struct kap_str text)
+static bool read_override(void *ctx, struct kap_str id, struct kap_str text)
 {
-    struct list *l = ctx;
+    struct override_list *l = ctx;
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     if (json_is_object(json_object_get(json, "options"))) {
         list_add(l, id, json);
@@ -74,15 +74,15 @@ static bool read_one(void *ctx, struct kap_str id, struct kap_str text)
     return true;
 }
 
-static enum kap_status read_all(struct kap_overrides *o, struct list *l, struct kap_error *err)
+static enum kap_status read_overrides(struct kap_overrides *o, struct override_list *l, struct kap_error *err)
 {
     struct kap_definitions *d = o->opt.definitions;
-    return kap_definitions_each(d, KAP_DEFINITION_CONFIG, read_one, l, err);
+    return kap_definitions_each(d, KAP_DEFINITION_CONFIG, read_override, l, err);
 }
 
 /* --- into effect; on the store's thread, so one at a time --- */
 
-static struct kap_config_change *changes_of(const struct list *l, size_t *ret_n)
+static struct kap_config_change *collect_changes(const struct override_list *l, size_t *ret_n)
 {
     struct kap_config_change *v = KAP_ARRAY(struct kap_config_change, l->n + 1);
     for (size_t i = 0; i < l->n; i++)
@@ -92,53 +92,53 @@ static struct kap_config_change *changes_of(const struct list *l, size_t *ret_n)
 }
 
 /* All that can be applied; usually that is all. */
-static struct kap_config *build(const struct kap_overrides *o, const struct list *l)
+static struct kap_config *build_config(const struct kap_overrides *o, const struct override_list *l)
 {
     struct kap_config *c = NULL;
     struct kap_error err;
     size_t n;
-    KAP_AUTO_FREE struct kap_config_change *v = changes_of(l, &n);
-    if (kap_config_override(base_of(o), v, n, &c, &err) == KAP_OK)
+    KAP_AUTO_FREE struct kap_config_change *v = collect_changes(l, &n);
+    if (kap_config_override(get_base(o), v, n, &c, &err) == KAP_OK)
         return c;
     size_t used = 0;
     for (size_t i = 0; i < l->n; i++) {
-        struct kap_config *more;
+        struct kap_config *extended;
         v[used] = l->v[i].change;
-        if (kap_config_override(base_of(o), v, used + 1, &more, &err) != KAP_OK) {
+        if (kap_config_override(get_base(o), v, used + 1, &extended, &err) != KAP_OK) {
             kap_log(KAP_LOG_ERROR, "config-override", "a stored override has no effect", kap_kv_s("err", err.msg));
             continue;
         }
         kap_config_free(c);
-        c = more;
+        c = extended;
         used++;
     }
     return c;
 }
 
-static enum kap_status take_effect(struct kap_overrides *o, struct kap_error *err)
+static enum kap_status apply_overrides(struct kap_overrides *o, struct kap_error *err)
 {
-    struct list l = { 0 };
-    const enum kap_status st = read_all(o, &l, err);
-    struct kap_config *c = st == KAP_OK ? build(o, &l) : NULL;
+    struct override_list l = { 0 };
+    const enum kap_status st = read_overrides(o, &l, err);
+    struct kap_config *c = st == KAP_OK ? build_config(o, &l) : NULL;
     list_done(&l);
     if (c) {
-        KAP_GROW(o->made, o->made_cap, o->nmade + 1);
-        o->made[o->nmade++] = c;
+        KAP_GROW(o->owned, o->owned_cap, o->nowned + 1);
+        o->owned[o->nowned++] = c;
     }
     if (st == KAP_OK)
-        atomic_store(&o->current, c ? c : base_of(o));
+        atomic_store(&o->current, c ? c : get_base(o));
     return st;
 }
 
 enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config *base, struct kap_error *err)
 {
-    KAP_GROW(o->made, o->made_cap, o->nmade + 1);
-    o->made[o->nmade++] = base;
+    KAP_GROW(o->owned, o->owned_cap, o->nowned + 1);
+    o->owned[o->nowned++] = base;
     atomic_store(&o->base, base);
     if (o->opt.skip)
         atomic_store(&o->current, base);
     else
-        KAP_TRY(take_effect(o, err));
+        KAP_TRY(apply_overrides(o, err));
     if (o->opt.changed)
         o->opt.changed(o->opt.changed_ctx, kap_overrides_config(o));
     return KAP_OK;
@@ -147,7 +147,7 @@ enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config 
 static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     struct kap_error err;
-    if (take_effect(ctx, &err) != KAP_OK)
+    if (apply_overrides(ctx, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "config-override", "cannot read the overrides", kap_kv_s("err", err.msg));
     else
         kap_log(KAP_LOG_INFO, "config-override", "configuration changed", kap_kv_n("id", id),
@@ -166,8 +166,8 @@ enum kap_status kap_overrides_new(const struct kap_overrides_options *options, s
     o->opt = *options;
     atomic_init(&o->current, options->base);
     atomic_init(&o->base, options->base);
-    kap_mutex_init(&o->change, "definitions/overrides:change");
-    enum kap_status st = options->skip ? KAP_OK : take_effect(o, err);
+    kap_mutex_init(&o->change_lock, "definitions/overrides:change");
+    enum kap_status st = options->skip ? KAP_OK : apply_overrides(o, err);
     if (st == KAP_OK && !options->skip)
         st = kap_definitions_register(options->definitions, KAP_DEFINITION_CONFIG, &override_type, o, err);
     if (st != KAP_OK) {
@@ -183,10 +183,10 @@ void kap_overrides_free(struct kap_overrides *o)
     if (o == NULL)
         return;
     kap_definitions_unregister(o->opt.definitions, KAP_DEFINITION_CONFIG);
-    for (size_t i = 0; i < o->nmade; i++)
-        kap_config_free(o->made[i]);
-    kap_free(o->made);
-    kap_mutex_destroy(&o->change);
+    for (size_t i = 0; i < o->nowned; i++)
+        kap_config_free(o->owned[i]);
+    kap_free(o->owned);
+    kap_mutex_destroy(&o->change_lock);
     kap_free(o);
 }
 
@@ -204,7 +204,7 @@ struct action {
     const json_t *set, *del, *add, *remove;
 };
 
-static bool is_name(struct kap_str s)
+static bool is_valid_name(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
         if (!isalnum((unsigned char)s.p[i]) && s.p[i] != '_' && s.p[i] != '-' && s.p[i] != '+')
@@ -214,7 +214,7 @@ static bool is_name(struct kap_str s)
 }
 
 /* In the words of Go's decoder, which tools know. */
-static enum kap_status wrong_type(const json_t *v, const char *member, const char *type, struct kap_error *err)
+static enum kap_status fail_wrong_type(const json_t *v, const char *member, const char *type, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL,
                     "failed to decode JSON:json: cannot unmarshal %s into Go struct field updateAction.%s of type %s",
@@ -224,18 +224,19 @@ static enum kap_status wrong_type(const json_t *v, const char *member, const cha
 static enum kap_status check_object(const json_t *json, const char *member, struct kap_error *err)
 {
     const json_t *v = json_object_get(json, member);
-    return v == NULL || json_is_null(v) || json_is_object(v) ? KAP_OK
-                                                             : wrong_type(v, member, "map[string]interface {}", err);
+    return v == NULL || json_is_null(v) || json_is_object(v)
+               ? KAP_OK
+               : fail_wrong_type(v, member, "map[string]interface {}", err);
 }
 
 static enum kap_status check_list(const json_t *json, const char *member, struct kap_error *err)
 {
     const json_t *list = json_object_get(json, member);
     if (list && !json_is_null(list) && !json_is_array(list))
-        return wrong_type(list, member, "[]string", err);
+        return fail_wrong_type(list, member, "[]string", err);
     for (size_t i = 0; i < json_array_size(list); i++) {
         if (!json_is_string(json_array_get(list, i)))
-            return wrong_type(json_array_get(list, i), member, "string", err);
+            return fail_wrong_type(json_array_get(list, i), member, "string", err);
     }
     return KAP_OK;
 }
@@ -258,9 +259,9 @@ static enum kap_status check_action(const struct action *a, struct kap_error *er
     const bool adds = json_object_size(a->add) > 0, removes = json_array_size(a->remove) > 0;
     if (a->section.n == 0)
         return kap_fail(err, KAP_EINVAL, "must provide section name");
-    if (!is_name(a->section))
+    if (!is_valid_name(a->section))
         return kap_fail(err, KAP_EINVAL, "invalid section name \"%.*s\"", KAP_STR_ARG(a->section));
-    if (a->element.n > 0 && !is_name(a->element))
+    if (a->element.n > 0 && !is_valid_name(a->element))
         return kap_fail(err, KAP_EINVAL, "invalid element name \"%.*s\"", KAP_STR_ARG(a->element));
     if (sets && (adds || removes))
         return kap_fail(err, KAP_EINVAL, "cannot provide both set/delete and add/remove actions in the same update");
@@ -276,11 +277,11 @@ static enum kap_status check_action(const struct action *a, struct kap_error *er
 }
 
 /* The name of the element that is to be added: the value of the section's key. */
-static enum kap_status name_of_new(const struct kap_overrides *o, const struct action *a, struct kap_str *ret,
-                                   struct kap_error *err)
+static enum kap_status get_new_element_name(const struct kap_overrides *o, const struct action *a, struct kap_str *ret,
+                                            struct kap_error *err)
 {
     const struct kap_section *def = NULL;
-    for (size_t i = 0; (def = kap_config_overridable(base_of(o), i)) && !kap_str_is(a->section, def->name); i++)
+    for (size_t i = 0; (def = kap_config_overridable_at(get_base(o), i)) && !kap_str_is(a->section, def->name); i++)
         continue;
     if (def == NULL)
         return kap_fail(err, KAP_EINVAL, "unknown section \"%.*s\"", KAP_STR_ARG(a->section));
@@ -292,10 +293,10 @@ static enum kap_status name_of_new(const struct kap_overrides *o, const struct a
     if (!json_is_string(name))
         return kap_fail(err, KAP_EINVAL, "expected \"%s\" key to be a string", def->element_key);
     *ret = kap_strn(json_string_value(name), json_string_length(name));
-    return is_name(*ret) ? KAP_OK : kap_fail(err, KAP_EINVAL, "invalid element name \"%.*s\"", KAP_STR_ARG(*ret));
+    return is_valid_name(*ret) ? KAP_OK : kap_fail(err, KAP_EINVAL, "invalid element name \"%.*s\"", KAP_STR_ARG(*ret));
 }
 
-static struct item *find(const struct list *l, const char *id)
+static struct stored_override *find_override(const struct override_list *l, const char *id)
 {
     for (size_t i = 0; i < l->n; i++) {
         if (strcmp(l->v[i].id, id) == 0)
@@ -317,20 +318,20 @@ static const void *find_element(const struct kap_config *c, const struct kap_sec
 }
 
 /* An element may keep the paths that it has, and return to those of the configuration file. */
-static enum kap_status check_host(const struct kap_overrides *o, const struct kap_config *wanted,
-                                  const struct action *a, struct kap_error *err)
+static enum kap_status check_file_access(const struct kap_overrides *o, const struct kap_config *wanted,
+                                         const struct action *a, struct kap_error *err)
 {
     const struct kap_section *def;
     struct kap_str name;
     size_t n, element;
     if (a->right >= KAP_HOST_READ)
         return KAP_OK;
-    for (size_t i = 0; (def = kap_config_overridable(wanted, i)) && !kap_str_is(a->section, def->name); i++)
+    for (size_t i = 0; (def = kap_config_overridable_at(wanted, i)) && !kap_str_is(a->section, def->name); i++)
         continue;
     const char *all = def ? kap_config_elements(wanted, def->name, &n) : NULL;
     for (size_t i = 0; all && kap_config_element_name(wanted, def->name, i, &name, &element); i++) {
         const void *const granted[] = { find_element(kap_overrides_config(o), def, name),
-                                        find_element(base_of(o), def, name) };
+                                        find_element(get_base(o), def, name) };
         KAP_TRY(
             kap_host_check_paths(a->right, def->props, all + element * def->size, granted, KAP_COUNT(granted), err));
     }
@@ -338,18 +339,18 @@ static enum kap_status check_host(const struct kap_overrides *o, const struct ka
 }
 
 /* Would the section still be sound, and allowed? Overrides of other sections are not looked at. */
-static enum kap_status try_section(const struct kap_overrides *o, const struct list *l, const struct action *a,
-                                   struct kap_error *err)
+static enum kap_status check_updated_section(const struct kap_overrides *o, const struct override_list *l,
+                                             const struct action *a, struct kap_error *err)
 {
     struct kap_config *c;
     size_t n, used = 0;
-    KAP_AUTO_FREE struct kap_config_change *v = changes_of(l, &n);
+    KAP_AUTO_FREE struct kap_config_change *v = collect_changes(l, &n);
     for (size_t i = 0; i < n; i++) {
         if (kap_str_eq(v[i].section, a->section))
             v[used++] = v[i];
     }
-    KAP_TRY(kap_config_override(base_of(o), v, used, &c, err));
-    const enum kap_status st = check_host(o, c, a, err);
+    KAP_TRY(kap_config_override(get_base(o), v, used, &c, err));
+    const enum kap_status st = check_file_access(o, c, a, err);
     kap_config_free(c);
     return st;
 }
@@ -363,14 +364,14 @@ static enum kap_status wrap_invalid(enum kap_status st, struct kap_error *err)
     return st;
 }
 
-static enum kap_status remove_elements(struct kap_overrides *o, struct list *l, const struct action *a,
+static enum kap_status remove_elements(struct kap_overrides *o, struct override_list *l, const struct action *a,
                                        struct kap_error *err)
 {
     struct kap_definitions *d = o->opt.definitions;
     for (size_t i = 0; i < json_array_size(a->remove); i++) {
         KAP_AUTO_FREE char *id = kap_asprintf("%.*s/%s", KAP_STR_ARG(a->section),
                                               json_string_value(json_array_get(a->remove, i)));
-        const struct item *item = find(l, id);
+        const struct stored_override *item = find_override(l, id);
         if (item)
             KAP_TRY(kap_definitions_drop(d, KAP_DEFINITION_CONFIG, kap_str(id), err));
     }
@@ -378,7 +379,7 @@ static enum kap_status remove_elements(struct kap_overrides *o, struct list *l, 
 }
 
 /* A copy of `given` with the secrets that `shown` hides and `real` has. */
-static json_t *restored(json_t *given, const json_t *shown, const json_t *real)
+static json_t *restore_value(json_t *given, const json_t *shown, const json_t *real)
 {
     const char *key;
     json_t *value;
@@ -387,17 +388,17 @@ static json_t *restored(json_t *given, const json_t *shown, const json_t *real)
         return json_deep_copy(real);
     json_t *copy = json_copy(given);
     if (json_is_object(given)) {
-        json_object_foreach(given, key, value)
-            json_object_set_new(copy, key, restored(value, json_object_get(shown, key), json_object_get(real, key)));
+        json_object_foreach(given, key, value) json_object_set_new(
+            copy, key, restore_value(value, json_object_get(shown, key), json_object_get(real, key)));
     } else if (json_is_array(given)) {
         json_array_foreach(given, i, value)
-            json_array_set_new(copy, i, restored(value, json_array_get(shown, i), json_array_get(real, i)));
+            json_array_set_new(copy, i, restore_value(value, json_array_get(shown, i), json_array_get(real, i)));
     }
     return copy;
 }
 
 /* A form that was filled with what the API shows sends hidden secrets back: they stay what they are. */
-static json_t *restore_hidden(const struct kap_overrides *o, const struct action *a)
+static json_t *restore_redacted(const struct kap_overrides *o, const struct action *a)
 {
     const struct kap_config *c = atomic_load(&o->current);
     KAP_AUTO_FREE char *section = kap_strndup(a->section.p, a->section.n);
@@ -416,20 +417,21 @@ static json_t *restore_hidden(const struct kap_overrides *o, const struct action
     json_t *from = kap_json_tree_done(&shown), *to = kap_json_tree_done(&real), *value;
     json_t *set = json_object();
     const char *option;
-    json_object_foreach((json_t *)(uintptr_t)a->set, option, value)
-        json_object_set_new(set, option, restored(value, json_object_get(from, option), json_object_get(to, option)));
+    json_object_foreach((json_t *)(uintptr_t)a->set, option, value) json_object_set_new(
+        set, option, restore_value(value, json_object_get(from, option), json_object_get(to, option)));
     json_decref(from);
     json_decref(to);
     return set;
 }
 
 /* The override as it will be. */
-static json_t *changed(const struct kap_overrides *o, const struct item *old, const struct action *a)
+static json_t *make_updated_override(const struct kap_overrides *o, const struct stored_override *old,
+                                     const struct action *a)
 {
     if (json_object_size(a->add) > 0)
         return json_pack("{s:b, s:O}", "create", 1, "options", a->add);
     json_t *options = old ? json_deep_copy(old->change.options) : json_object();
-    json_t *set = restore_hidden(o, a);
+    json_t *set = restore_redacted(o, a);
     json_object_update(options, set);
     json_decref(set);
     for (size_t i = 0; i < json_array_size(a->del); i++)
@@ -437,7 +439,8 @@ static json_t *changed(const struct kap_overrides *o, const struct item *old, co
     return json_pack("{s:b, s:o}", "create", old && old->change.create, "options", options);
 }
 
-static enum kap_status store(struct kap_overrides *o, const char *id, const json_t *json, struct kap_error *err)
+static enum kap_status store_override(struct kap_overrides *o, const char *id, const json_t *json,
+                                      struct kap_error *err)
 {
     struct kap_definitions *d = o->opt.definitions;
     if (json_object_size(json_object_get(json, "options")) == 0 && !json_is_true(json_object_get(json, "create")))
@@ -446,20 +449,20 @@ static enum kap_status store(struct kap_overrides *o, const char *id, const json
     return kap_definitions_put(d, KAP_DEFINITION_CONFIG, kap_str(id), kap_str(text), err);
 }
 
-static enum kap_status change_element(struct kap_overrides *o, struct list *l, const struct action *a,
+static enum kap_status change_element(struct kap_overrides *o, struct override_list *l, const struct action *a,
                                       struct kap_error *err)
 {
     struct kap_str element = a->element;
     if (json_object_size(a->add) > 0)
-        KAP_TRY(wrap_invalid(name_of_new(o, a, &element, err), err));
+        KAP_TRY(wrap_invalid(get_new_element_name(o, a, &element, err), err));
     KAP_AUTO_FREE char *id = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(a->section), KAP_STR_ARG(element));
-    struct item *old = find(l, id);
+    struct stored_override *old = find_override(l, id);
     if (old && json_object_size(a->add) > 0)
         return kap_fail(err, KAP_EINVAL,
                         "failed to apply update: cannot add new override, override already exists for %s", id);
     if (old == NULL && l->n >= MAX_OVERRIDES)
         return kap_fail(err, KAP_ELIMIT, "there are %d overrides already", MAX_OVERRIDES);
-    json_t *json = changed(o, old, a);
+    json_t *json = make_updated_override(o, old, a);
     if (json == NULL)
         return kap_fail(err, KAP_EINTERNAL, "the override cannot be written as JSON");
     if (old) {
@@ -469,8 +472,8 @@ static enum kap_status change_element(struct kap_overrides *o, struct list *l, c
     } else {
         list_add(l, kap_str(id), json);
     }
-    KAP_TRY(try_section(o, l, a, err));
-    return store(o, id, json, err);
+    KAP_TRY(check_updated_section(o, l, a, err));
+    return store_override(o, id, json, err);
 }
 
 enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str section, struct kap_str element,
@@ -492,12 +495,12 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
     }
     if (o->opt.skip)
         return kap_fail(err, KAP_ESTATE, "skip-config-overrides is set: the configuration cannot be changed here");
-    struct list l = { 0 };
-    kap_lock(&o->change);
-    enum kap_status st = read_all(o, &l, err);
+    struct override_list l = { 0 };
+    kap_lock(&o->change_lock);
+    enum kap_status st = read_overrides(o, &l, err);
     if (st == KAP_OK)
         st = json_array_size(a.remove) > 0 ? remove_elements(o, &l, &a, err) : change_element(o, &l, &a, err);
-    kap_unlock(&o->change);
+    kap_unlock(&o->change_lock);
     list_done(&l);
     return st;
 }

@@ -47,14 +47,15 @@ static enum kap_status read_variable(const char *name, struct kap_buf *out, stru
     return KAP_OK;
 }
 
-static enum kap_status read_file(const char *name, const char *beside, struct kap_buf *out, struct kap_error *err)
+static enum kap_status read_file(const char *name, const char *definition_path, struct kap_buf *out,
+                                 struct kap_error *err)
 {
-    const char *slash = strrchr(beside, '/');
-    KAP_AUTO_FREE char *path = kap_asprintf("%.*s%s", slash && name[0] != '/' ? (int)(slash + 1 - beside) : 0, beside,
-                                            name);
+    const char *slash = strrchr(definition_path, '/');
+    KAP_AUTO_FREE char *path = kap_asprintf("%.*s%s", slash && name[0] != '/' ? (int)(slash + 1 - definition_path) : 0,
+                                            definition_path, name);
     KAP_TRY(kap_data_read_file(path, MAX_SECRET_BYTES, out, err));
-    struct kap_error hidden; /* Its message shows a character of the secret. */
-    return kap_text_decode(out, &hidden) == KAP_OK ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no Unicode text", path);
+    struct kap_error ignored; /* Its message shows a character of the secret. */
+    return kap_text_decode(out, &ignored) == KAP_OK ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no Unicode text", path);
 }
 
 enum kap_status kap_reference_read(const json_t *reference, const char *path, json_t **ret, struct kap_error *err)

@@ -6,9 +6,9 @@
 
 #define SESSION_PREFIX "_ses:" /* no valid name of a user begins like this */
 
-enum { MOST_OF_ONE_USER = 100 };
+enum { MAX_SESSIONS_PER_USER = 100 };
 
-static char *id_of(struct kap_str token)
+static char *make_session_id(struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
     users_hash_text(token, digest);
@@ -16,14 +16,14 @@ static char *id_of(struct kap_str token)
 }
 
 /* With the lock held. */
-static bool lasts(struct kap_users *u, const struct entry *session, int64_t now_s)
+static bool is_session_valid(struct kap_users *u, const struct entry *session, int64_t now_s)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
     const struct entry *user = users_find(u, kap_str(session->user));
     if (!user || session->until_s <= now_s)
         return false;
     users_hash_text(kap_str(user->hash), digest);
-    return session->made_with && strcmp(session->made_with, digest) == 0;
+    return session->password_digest && strcmp(session->password_digest, digest) == 0;
 }
 
 bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, struct kap_arena *arena,
@@ -31,10 +31,10 @@ bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, 
 {
     if (token.n != KAP_SESSION_TOKEN)
         return false;
-    KAP_AUTO_FREE char *id = id_of(token);
+    KAP_AUTO_FREE char *id = make_session_id(token);
     kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
-    const bool found = e && e->user && lasts(u, e, now_s);
+    const bool found = e && e->user && is_session_valid(u, e, now_s);
     if (found)
         *ret_name = kap_arena_str(arena, kap_str(e->user));
     kap_unlock(&u->lock);
@@ -42,11 +42,11 @@ bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, 
 }
 
 /* The IDs of sessions that have ended and, where a user has too many, of that which ends first. */
-static size_t find_old(struct kap_users *u, struct kap_str name, int64_t now_s, struct kap_arena *arena,
-                       struct kap_str **ret)
+static size_t find_sessions_to_end(struct kap_users *u, struct kap_str name, int64_t now_s, struct kap_arena *arena,
+                                   struct kap_str **ret)
 {
-    const struct entry *first = NULL;
-    size_t n = 0, of_user = 0;
+    const struct entry *earliest = NULL;
+    size_t n = 0, user_sessions = 0;
     void *p;
     kap_lock(&u->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
@@ -54,15 +54,15 @@ static size_t find_old(struct kap_users *u, struct kap_str name, int64_t now_s, 
         const struct entry *e = p;
         if (!e->user)
             continue;
-        if (!lasts(u, e, now_s)) {
+        if (!is_session_valid(u, e, now_s)) {
             (*ret)[n++] = kap_arena_str(arena, kap_str(e->name));
         } else if (kap_str_is(name, e->user)) {
-            of_user++;
-            first = !first || e->until_s < first->until_s ? e : first;
+            user_sessions++;
+            earliest = !earliest || e->until_s < earliest->until_s ? e : earliest;
         }
     }
-    if (of_user >= MOST_OF_ONE_USER)
-        (*ret)[n++] = kap_arena_str(arena, kap_str(first->name));
+    if (user_sessions >= MAX_SESSIONS_PER_USER)
+        (*ret)[n++] = kap_arena_str(arena, kap_str(earliest->name));
     kap_unlock(&u->lock);
     return n;
 }
@@ -77,28 +77,28 @@ static void end_session(struct kap_users *u, struct kap_str id)
             kap_kv_n("err", kap_str(err.msg)));
     kap_lock(&u->lock);
     struct entry *e = kap_map_get(u->entries, id);
-    const bool unstored = e && e->unstored;
+    const bool unstored = e && e->is_unstored;
     if (e)
         e->until_s = 0;
     kap_unlock(&u->lock);
     if (unstored)
-        users_take(u, id, NULL);
+        users_set_in_memory(u, id, NULL);
 }
 
 /* Without a store that takes it the session lasts on this member, until it restarts. */
 static void begin_session(struct kap_users *u, struct entry *e)
 {
     struct kap_error err;
-    kap_lock(&u->change);
-    e->unstored = users_store(u, e, &err) != KAP_OK;
-    if (e->unstored) {
+    kap_lock(&u->change_lock);
+    e->is_unstored = users_store(u, e, &err) != KAP_OK;
+    if (e->is_unstored) {
         kap_log(KAP_LOG_WARN, "auth", "a session is kept in memory on this member only: the store refuses it",
                 kap_kv_n("username", kap_str(e->user)), kap_kv_n("err", kap_str(err.msg)));
-        users_take(u, kap_str(e->name), e);
+        users_set_in_memory(u, kap_str(e->name), e);
     } else {
         users_entry_free(e);
     }
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
 }
 
 /* NULL: no such user. */
@@ -113,10 +113,10 @@ static struct entry *new_session(struct kap_users *u, struct kap_str name, int64
     if (!user)
         return NULL;
     struct entry *e = KAP_NEW(struct entry);
-    e->name = id_of(token);
+    e->name = make_session_id(token);
     e->db = kap_strdup(""); /* earlier versions take it for a token that may write nowhere */
     e->user = kap_strndup(name.p, name.n);
-    e->made_with = kap_strdup(digest);
+    e->password_digest = kap_strdup(digest);
     e->until_s = until_s;
     return e;
 }
@@ -126,7 +126,7 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str *old;
-    const size_t nold = find_old(u, name, now_s, arena, &old);
+    const size_t nold = find_sessions_to_end(u, name, now_s, arena, &old);
     for (size_t i = 0; i < nold; i++)
         end_session(u, old[i]);
     users_make_secret(ret_token);
@@ -139,10 +139,10 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
 
 void kap_session_end(struct kap_users *u, struct kap_str token)
 {
-    KAP_AUTO_FREE char *id = id_of(token);
+    KAP_AUTO_FREE char *id = make_session_id(token);
     kap_lock(&u->lock);
-    const bool there = kap_map_get(u->entries, kap_str(id)) != NULL;
+    const bool exists = kap_map_get(u->entries, kap_str(id)) != NULL;
     kap_unlock(&u->lock);
-    if (there)
+    if (exists)
         end_session(u, kap_str(id));
 }

@@ -11,15 +11,15 @@
 #include <strings.h>
 
 /* The first ones depend on the moment at which a silence is made. */
-static const char *const members[] = { "duration", "until",  "kind",    "alerts",  "id",       "topic",
-                                       "event",    "tags",   "levels",  "up-to",   "matchers", "comment",
-                                       "author",   "starts", "expires", "windows", "zone" };
-enum { NOT_IN_FILES = 4 };
+static const char *const silence_keys[] = { "duration", "until",  "kind",    "alerts",  "id",       "topic",
+                                            "event",    "tags",   "levels",  "up-to",   "matchers", "comment",
+                                            "author",   "starts", "expires", "windows", "zone" };
+enum { KEYS_NOT_IN_FILES = 4 };
 
 json_t *kap_silence_make_file(const json_t *silence)
 {
-    for (size_t i = 0; i < NOT_IN_FILES; i++)
-        if (json_object_get(silence, members[i]))
+    for (size_t i = 0; i < KEYS_NOT_IN_FILES; i++)
+        if (json_object_get(silence, silence_keys[i]))
             return NULL;
     json_t *file = json_object_get(silence, "windows") ? json_deep_copy(silence) : NULL;
     json_object_del(file, "id");
@@ -49,7 +49,7 @@ static json_t *encode_silence(const struct kap_silence *s)
 static enum kap_status expand_windows(json_t *file, struct kap_error *err)
 {
     const json_t *given = json_object_get(file, "windows");
-    struct kap_window windows[KAP_WINDOWS_MOST];
+    struct kap_window windows[KAP_WINDOWS_MAX];
     struct kap_json_tree tree;
     struct kap_json j;
     size_t n = 0;
@@ -69,14 +69,14 @@ static enum kap_status expand_windows(json_t *file, struct kap_error *err)
 static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t **ret, struct kap_error *err)
 {
     struct kap_silence s;
-    kap_json_name_members(file, members, KAP_COUNT(members));
+    kap_json_name_members(file, silence_keys, KAP_COUNT(silence_keys));
     if (name.n == 0 || (json_object_get(file, "id") && !kap_str_eq(kap_json_get_str(file, "id"), name)))
         return kap_fail(err, KAP_EINVAL, "the silence's ID is the file's name");
-    for (size_t i = 0; i < NOT_IN_FILES; i++)
-        if (json_object_get(file, members[i]))
+    for (size_t i = 0; i < KEYS_NOT_IN_FILES; i++)
+        if (json_object_get(file, silence_keys[i]))
             return kap_fail(err, KAP_EINVAL,
                             "a silence in a file cannot have \"%s\": it has windows, and may end by \"expires\"",
-                            members[i]);
+                            silence_keys[i]);
     KAP_TRY(expand_windows(file, err));
     if (!json_array_size(json_object_get(file, "windows")))
         return kap_fail(err, KAP_EINVAL,
@@ -88,7 +88,7 @@ static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t 
 }
 
 /* `rack: 07` and `country: no` are patterns of tags. */
-static bool is_text(const char *key)
+static bool is_string_key(const char *key)
 {
     return strcasecmp(key, "isRegex") != 0 && strcasecmp(key, "isEqual") != 0;
 }
@@ -98,7 +98,7 @@ enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, 
     json_t *file;
     KAP_TRY(kap_single_file_read(text, "silence", &file, err)); /* It checks that the file is one object. */
     json_decref(file);
-    KAP_TRY(kap_yaml_read(text, is_text, &file, err));
+    KAP_TRY(kap_yaml_read(text, is_string_key, &file, err));
     const enum kap_status st = normalise_file(file, name, ret, err);
     json_decref(file);
     return st;
@@ -151,6 +151,6 @@ static enum kap_status drop_silence(void *stored, struct kap_str id, struct kap_
 
 /* A silence is in effect before the tasks and handlers that come with it, and until they are gone. */
 const struct kap_definition_folder kap_silence_folders[] = {
-    { "silences", .load_rank = -1, .drop_rank = 10, .take_tree = load_file, .drop = drop_silence },
+    { "silences", .load_rank = -1, .drop_rank = 10, .load_tree = load_file, .drop = drop_silence },
     { 0 },
 };

@@ -130,7 +130,7 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
 
 /* --- changes --- */
 
-static enum kap_status make_room(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
+static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_token_filter own = { .user = t->user.name, .is_sso = &t->is_sso };
@@ -163,11 +163,11 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
     users_make_secret(secret + strlen(KAP_TOKEN_PREFIX));
     KAP_AUTO_FREE char *id = make_id(kap_str(secret));
     encode_token(token, &json);
-    kap_lock(&u->change);
-    enum kap_status st = make_room(u, token, err);
+    kap_lock(&u->change_lock);
+    enum kap_status st = prepare_new_token(u, token, err);
     if (st == KAP_OK)
         st = kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(id), kap_buf_str(&json), err);
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
     if (st == KAP_OK)
         kap_buf_adds(ret, secret);
     return st;
@@ -184,9 +184,9 @@ static enum kap_status drop_tokens(struct kap_users *u, const struct kap_token_f
 
 enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
 {
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     const enum kap_status st = drop_tokens(u, filter, err);
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
     return st == KAP_ENOTFOUND
                ? kap_fail(err, st, "%.*s has no token \"%.*s\"", KAP_STR_ARG(filter->user), KAP_STR_ARG(filter->name))
                : st;

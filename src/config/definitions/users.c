@@ -11,8 +11,8 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#define TOKEN_PREFIX "_sub:"   /* no valid name of a user begins like this */
-#define MAX_PASSWORD_BYTES 512 /* crypt(3) takes no more */
+#define SUBSCRIPTION_PREFIX "_sub:" /* no valid name of a user begins like this */
+#define MAX_PASSWORD_BYTES 512      /* crypt(3) takes no more */
 
 static const struct {
     const char *name;
@@ -107,30 +107,30 @@ void users_entry_free(struct entry *e)
     kap_free(e->hash);
     kap_free(e->db);
     kap_free(e->user);
-    kap_free(e->made_with);
+    kap_free(e->password_digest);
     json_decref(e->token);
     OPENSSL_cleanse(e, sizeof *e);
     kap_free(e);
 }
 
-static char *text_of(const json_t *json, const char *key)
+static char *copy_string_member(const json_t *json, const char *key)
 {
     const json_t *v = json_object_get(json, key);
     return json_is_string(v) ? kap_strndup(json_string_value(v), json_string_length(v)) : NULL;
 }
 
-static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
+static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
 {
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     struct entry *e = KAP_NEW(struct entry);
     e->name = kap_strndup(id.p, id.n);
-    e->hash = text_of(json, "hash");
-    e->db = text_of(json, "db");
-    e->user = text_of(json, "user");
-    e->made_with = text_of(json, "made-with");
-    e->link_key = text_of(json, "key");
+    e->hash = copy_string_member(json, "hash");
+    e->db = copy_string_member(json, "db");
+    e->user = copy_string_member(json, "user");
+    e->password_digest = copy_string_member(json, "made-with");
+    e->link_key = copy_string_member(json, "key");
     e->token = json_incref(json_object_get(json, "token"));
-    e->taken = (uint32_t)json_integer_value(json_object_get(json, "taken"));
+    e->acknowledged = (uint32_t)json_integer_value(json_object_get(json, "taken"));
     e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
     e->until_s = json_integer_value(json_object_get(json, "until"));
     e->admin = json_is_true(json_object_get(json, "admin"));
@@ -153,7 +153,7 @@ static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str text, 
     return KAP_OK;
 }
 
-static void entry_write(const struct entry *e, struct kap_buf *out)
+static void encode_entry(const struct entry *e, struct kap_buf *out)
 {
     struct kap_json j;
     kap_json_init(&j, out, false);
@@ -172,13 +172,13 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
     }
     if (e->user) {
         kap_json_member_cstr(&j, "user", e->user);
-        kap_json_member_cstr(&j, "made-with", e->made_with);
+        kap_json_member_cstr(&j, "made-with", e->password_digest);
     }
     if (e->link_key) {
         kap_json_member_cstr(&j, "key", e->link_key);
     }
-    if (e->taken || e->silenced) {
-        kap_json_member_u64(&j, "taken", e->taken);
+    if (e->acknowledged || e->silenced) {
+        kap_json_member_u64(&j, "taken", e->acknowledged);
         kap_json_member_u64(&j, "silenced", e->silenced);
     }
     if (e->until_s) {
@@ -187,37 +187,37 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
     kap_json_object_end(&j);
 }
 
-void users_take(struct kap_users *u, struct kap_str id, struct entry *e)
+void users_set_in_memory(struct kap_users *u, struct kap_str id, struct entry *e)
 {
     kap_lock(&u->lock);
     users_entry_free(e ? kap_map_put(u->entries, id, e) : kap_map_del(u->entries, id));
     kap_unlock(&u->lock);
 }
 
-static void discard(void *parsed)
+static void discard_entry(void *parsed)
 {
     users_entry_free(parsed);
 }
 
-static enum kap_status apply(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
+static enum kap_status apply_entry(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
 {
-    users_take(ctx, id, parsed);
+    users_set_in_memory(ctx, id, parsed);
     return KAP_OK;
 }
 
 static void remove_entry(void *ctx, struct kap_str id)
 {
-    users_take(ctx, id, NULL);
+    users_set_in_memory(ctx, id, NULL);
 }
 
 /* The change that cannot be read may have taken a right away, so the earlier rights must not stay. */
 static const struct kap_definition_type type = {
     .service = "auth",
-    .unusable = "a stored user is damaged and left out",
+    .unusable_message = "a stored user is damaged and left out",
     .removes_unusable = true,
-    .parse = parse,
-    .apply = apply,
-    .discard = discard,
+    .parse = parse_entry,
+    .apply = apply_entry,
+    .discard = discard_entry,
     .remove = remove_entry,
 };
 
@@ -230,7 +230,7 @@ enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_co
     u->definitions = definitions;
     u->cost = KAP_MIN(KAP_MAX(bcrypt_cost, 4), 31);
     u->entries = kap_map_new();
-    kap_mutex_init(&u->change, "definitions/users:change");
+    kap_mutex_init(&u->change_lock, "definitions/users:change");
     kap_mutex_init(&u->lock, "definitions/users");
     const enum kap_status st = kap_definitions_register(definitions, KAP_DEFINITION_USER, &type, u, err);
     if (st != KAP_OK) {
@@ -250,7 +250,7 @@ void kap_users_free(struct kap_users *u)
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &e);)
         users_entry_free(e);
     kap_map_free(u->entries);
-    kap_mutex_destroy(&u->change);
+    kap_mutex_destroy(&u->change_lock);
     kap_mutex_destroy(&u->lock);
     kap_free(u);
 }
@@ -281,7 +281,7 @@ enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct k
     return e ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no user exists");
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_users(const void *a, const void *b)
 {
     return kap_str_cmp(((const struct kap_user *)a)->name, ((const struct kap_user *)b)->name);
 }
@@ -301,7 +301,7 @@ enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int6
             all[n++] = copy_user(e, arena);
     }
     kap_unlock(&u->lock);
-    qsort(all, n, sizeof *all, by_name);
+    qsort(all, n, sizeof *all, compare_users);
     const size_t skip = KAP_MIN((size_t)KAP_MAX(offset, 0), n);
     *ret = all + skip;
     *ret_n = limit < 0 ? n - skip : KAP_MIN(n - skip, (size_t)limit);
@@ -339,7 +339,7 @@ static enum kap_status hash_password(int cost, struct kap_str password, char **r
     return *ret ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "hashing password: bcrypt is not available");
 }
 
-static bool password_fits(const char *hash, struct kap_str password)
+static bool password_matches(const char *hash, struct kap_str password)
 {
     if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
         return false;
@@ -353,7 +353,8 @@ static bool password_fits(const char *hash, struct kap_str password)
     return fits;
 }
 
-static void digest(const unsigned char salt[32], struct kap_str password, unsigned char out[SHA256_DIGEST_LENGTH])
+static void digest_password(const unsigned char salt[32], struct kap_str password,
+                            unsigned char out[SHA256_DIGEST_LENGTH])
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addn(&b, (const char *)salt, 32);
@@ -362,37 +363,37 @@ static void digest(const unsigned char salt[32], struct kap_str password, unsign
     OPENSSL_cleanse(b.p, b.n);
 }
 
-bool kap_users_remember(struct kap_users *u, struct kap_str name, struct kap_str password)
+bool kap_users_is_password_cached(struct kap_users *u, struct kap_str name, struct kap_str password)
 {
     unsigned char got[SHA256_DIGEST_LENGTH];
     kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
-    bool same = e && e->remembered;
+    bool same = e && e->has_cached_password;
     if (same) {
-        digest(e->salt, password, got);
+        digest_password(e->salt, password, got);
         same = CRYPTO_memcmp(got, e->digest, sizeof got) == 0;
     }
     kap_unlock(&u->lock);
     return same;
 }
 
-bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str password)
+bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct kap_str password)
 {
     /* of no password: a name that does not exist takes as long as a wrong password */
-    static const char nobody[] = "$2b$10$abcdefghijklmnopqrstuu5s9MUbmbfJQa7GeN1CrqXVtv5NMFNEG";
+    static const char dummy_hash[] = "$2b$10$abcdefghijklmnopqrstuu5s9MUbmbfJQa7GeN1CrqXVtv5NMFNEG";
     kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
-    KAP_AUTO_FREE char *hash = kap_strdup(e ? e->hash : nobody);
+    KAP_AUTO_FREE char *hash = kap_strdup(e ? e->hash : dummy_hash);
     kap_unlock(&u->lock);
-    if (!password_fits(hash, password))
+    if (!password_matches(hash, password))
         return false;
     kap_lock(&u->lock);
-    struct entry *now = users_find(u, name);
-    const bool same = now && strcmp(now->hash, hash) == 0; /* not changed meanwhile */
+    struct entry *current = users_find(u, name);
+    const bool same = current && strcmp(current->hash, hash) == 0; /* not changed meanwhile */
     if (same) {
-        kap_random_system(now->salt, sizeof now->salt);
-        digest(now->salt, password, now->digest);
-        now->remembered = true;
+        kap_random_system(current->salt, sizeof current->salt);
+        digest_password(current->salt, password, current->digest);
+        current->has_cached_password = true;
     }
     kap_unlock(&u->lock);
     return same;
@@ -403,7 +404,7 @@ bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str pa
 enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
-    entry_write(e, &json);
+    encode_entry(e, &json);
     return kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(e->name), kap_buf_str(&json), err);
 }
 
@@ -415,7 +416,7 @@ enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error
 }
 
 /* A copy without what is remembered; NULL: no such user. */
-static struct entry *copy_entry(struct kap_users *u, struct kap_str name)
+static struct entry *copy_user_entry(struct kap_users *u, struct kap_str name)
 {
     kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
@@ -431,10 +432,10 @@ static struct entry *copy_entry(struct kap_users *u, struct kap_str name)
     return copy;
 }
 
-static enum kap_status create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
-                              struct kap_error *err)
+static enum kap_status create_user(struct kap_users *u, const struct kap_user *user, struct kap_str password,
+                                   struct kap_error *err)
 {
-    struct entry *old = copy_entry(u, user->name);
+    struct entry *old = copy_user_entry(u, user->name);
     users_entry_free(old);
     if (old)
         return kap_fail(err, KAP_EEXIST, "creating user: user already exists");
@@ -453,16 +454,16 @@ static enum kap_status create(struct kap_users *u, const struct kap_user *user, 
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                  struct kap_error *err)
 {
-    kap_lock(&u->change);
-    const enum kap_status st = create(u, user, password, err);
-    kap_unlock(&u->change);
+    kap_lock(&u->change_lock);
+    const enum kap_status st = create_user(u, user, password, err);
+    kap_unlock(&u->change_lock);
     return st;
 }
 
-static enum kap_status update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
-                              struct kap_error *err)
+static enum kap_status update_user(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
+                                   struct kap_error *err)
 {
-    struct entry *e = copy_entry(u, name);
+    struct entry *e = copy_user_entry(u, name);
     char *hash = NULL;
     if (e == NULL)
         return kap_fail(err, KAP_ENOTFOUND, "updating user: no user exists");
@@ -488,19 +489,19 @@ static enum kap_status update(struct kap_users *u, struct kap_str name, const st
 enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                  struct kap_error *err)
 {
-    kap_lock(&u->change);
-    const enum kap_status st = update(u, name, change, err);
-    kap_unlock(&u->change);
+    kap_lock(&u->change_lock);
+    const enum kap_status st = update_user(u, name, change, err);
+    kap_unlock(&u->change_lock);
     return st;
 }
 
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     const enum kap_status st = kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err);
     if (st == KAP_OK)
-        users_take(u, id, NULL); /* It may have been in memory only. */
-    kap_unlock(&u->change);
+        users_set_in_memory(u, id, NULL); /* It may have been in memory only. */
+    kap_unlock(&u->change_lock);
     return st;
 }
 
@@ -509,41 +510,43 @@ enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct 
     if (!kap_user_name_valid(name))
         return KAP_OK; /* there is none */
     KAP_TRY(users_drop(u, name, err));
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     const enum kap_status st = users_revoke_tokens(u, name, err);
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
     return st;
 }
 
 /* --- subscriptions --- */
 
-static char *token_id(struct kap_str token)
+static char *make_subscription_id(struct kap_str token)
 {
-    return kap_asprintf(TOKEN_PREFIX "%.*s", KAP_STR_ARG(token));
+    return kap_asprintf(SUBSCRIPTION_PREFIX "%.*s", KAP_STR_ARG(token));
 }
 
-enum kap_status kap_users_grant(struct kap_users *u, struct kap_str token, struct kap_str db, struct kap_error *err)
+enum kap_status kap_users_grant_subscription(struct kap_users *u, struct kap_str token, struct kap_str db,
+                                             struct kap_error *err)
 {
     if (!kap_user_name_valid(token))
         return kap_fail(err, KAP_EINVAL, "token must be a valid username: \"%.*s\"", KAP_STR_ARG(token));
     struct entry *e = KAP_NEW(struct entry);
-    e->name = token_id(token);
+    e->name = make_subscription_id(token);
     e->db = kap_strndup(db.p, db.n);
-    kap_lock(&u->change);
+    kap_lock(&u->change_lock);
     const enum kap_status st = users_put(u, e, err);
-    kap_unlock(&u->change);
+    kap_unlock(&u->change_lock);
     return st;
 }
 
-enum kap_status kap_users_revoke(struct kap_users *u, struct kap_str token, struct kap_error *err)
+enum kap_status kap_users_revoke_subscription(struct kap_users *u, struct kap_str token, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *id = token_id(token);
+    KAP_AUTO_FREE char *id = make_subscription_id(token);
     return users_drop(u, kap_str(id), err);
 }
 
-bool kap_users_token(struct kap_users *u, struct kap_str token, struct kap_arena *arena, struct kap_str *ret_db)
+bool kap_users_find_subscription(struct kap_users *u, struct kap_str token, struct kap_arena *arena,
+                                 struct kap_str *ret_db)
 {
-    KAP_AUTO_FREE char *id = token_id(token);
+    KAP_AUTO_FREE char *id = make_subscription_id(token);
     kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
     const bool found = e && e->db;
@@ -553,25 +556,25 @@ bool kap_users_token(struct kap_users *u, struct kap_str token, struct kap_arena
     return found;
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
 
-void kap_users_tokens(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
+void kap_users_list_subscriptions(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
 {
-    const size_t prefix = sizeof TOKEN_PREFIX - 1;
+    const size_t prefix = sizeof SUBSCRIPTION_PREFIX - 1;
     void *p;
     kap_lock(&u->lock);
     struct kap_str *all = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
     size_t n = 0;
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
         const struct entry *e = p;
-        if (kap_str_has_prefix(kap_str(e->name), KAP_STR(TOKEN_PREFIX)))
+        if (kap_str_has_prefix(kap_str(e->name), KAP_STR(SUBSCRIPTION_PREFIX)))
             all[n++] = kap_arena_str(arena, kap_str(e->name + prefix));
     }
     kap_unlock(&u->lock);
-    qsort(all, n, sizeof *all, by_text);
+    qsort(all, n, sizeof *all, compare_strings);
     *ret = all;
     *ret_n = n;
 }

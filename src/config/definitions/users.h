@@ -78,18 +78,20 @@ enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 /* Is it the password that was checked before? At once; false also means "not known yet". */
-bool kap_users_remember(struct kap_users *u, struct kap_str name, struct kap_str password);
+bool kap_users_is_password_cached(struct kap_users *u, struct kap_str name, struct kap_str password);
 /* Checks it with bcrypt, which takes a while, also for a name that does not exist. */
-bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str password);
+bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct kap_str password);
 
 /* --- subscriptions --- */
 
 /* From now on the token may write to `db`. */
-enum kap_status kap_users_grant(struct kap_users *u, struct kap_str token, struct kap_str db, struct kap_error *err);
-enum kap_status kap_users_revoke(struct kap_users *u, struct kap_str token, struct kap_error *err);
+enum kap_status kap_users_grant_subscription(struct kap_users *u, struct kap_str token, struct kap_str db,
+                                             struct kap_error *err);
+enum kap_status kap_users_revoke_subscription(struct kap_users *u, struct kap_str token, struct kap_error *err);
 /* The database that a token may write to; false: no such token. */
-bool kap_users_token(struct kap_users *u, struct kap_str token, struct kap_arena *arena, struct kap_str *ret_db);
+bool kap_users_find_subscription(struct kap_users *u, struct kap_str token, struct kap_arena *arena,
+                                 struct kap_str *ret_db);
 /* All tokens, in byte order. */
-void kap_users_tokens(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n);
+void kap_users_list_subscriptions(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n);
 
 #endif

@@ -21,21 +21,21 @@
 #define LAG_NS (1440 * KAP_MINUTE)    /* older data have ended */
 
 struct task { /* that is being filled */
-    struct kap_past_task *asked;
-    struct kap_backfill_run *filling; /* continues from the checkpoint; NULL: it has failed */
-    int64_t from_ns;                  /* of its points */
-    struct kap_backfill_run *anew;    /* begins without state, for the nodes that lost theirs; NULL: none did */
-    struct kap_point_set *read;
-    struct kap_point_set *held; /* what its hold had when the present hour was read; NULL: it has no hold */
-    int64_t held_hour;
+    struct kap_past_task *request;
+    struct kap_backfill_run *run;       /* continues from the checkpoint; NULL: it has failed */
+    int64_t from_ns;                    /* of its points */
+    struct kap_backfill_run *fresh_run; /* begins without state, for the nodes that lost theirs; NULL: none did */
+    struct kap_point_set *used_points;
+    struct kap_point_set *buffered_points; /* what its hold had when the present hour was read; NULL: it has no hold */
+    int64_t buffered_hour;
     struct kap_recovered_series *series; /* of asked->recovered, or NULL; it may belong to the task before this one */
 };
 
-struct filling {
-    const struct kap_past_backfill *f;
+struct backfill {
+    const struct kap_past_backfill_options *options;
     struct task *tasks;
     size_t n;
-    struct kap_point_set *read; /* shared by the tasks without a hold */
+    struct kap_point_set *used_points; /* shared by the tasks without a hold */
     size_t nmissed;
 };
 
@@ -46,8 +46,8 @@ static void add_sources(struct kap_past_sources *s, struct kap_graph *g)
     kap_past_sources_add(s, g, g->dbrps, g->ndbrps);
 }
 
-static struct kap_past_query query_of(const struct kap_past_backfill *f, const struct kap_past_sources *s,
-                                      int64_t from_ns)
+static struct kap_past_query make_query(const struct kap_past_backfill_options *f, const struct kap_past_sources *s,
+                                        int64_t from_ns)
 {
     return (struct kap_past_query){ .log = f->log,
                                     .log_until_ns = f->log_until_ns,
@@ -62,22 +62,22 @@ static struct kap_past_query query_of(const struct kap_past_backfill *f, const s
 
 /* --- how far back --- */
 
-static enum kap_status find_interval(const struct kap_past_backfill *f, struct kap_graph *g, int64_t *ret,
+static enum kap_status find_interval(const struct kap_past_backfill_options *f, struct kap_graph *g, int64_t *ret,
                                      struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
     add_sources(&s, g);
-    const struct kap_past_query q = query_of(f, &s, f->now_ns - INTERVAL_NS);
+    const struct kap_past_query q = make_query(f, &s, f->now_ns - INTERVAL_NS);
     const enum kap_status st = kap_past_interval(&q, ret, err);
     kap_past_sources_done(&s);
     return st;
 }
 
-int64_t kap_past_lag(const struct kap_past_backfill *f, struct kap_graph *g)
+int64_t kap_past_lag(const struct kap_past_backfill_options *f, struct kap_graph *g)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
     add_sources(&s, g);
-    const struct kap_past_query q = query_of(f, &s, f->now_ns);
+    const struct kap_past_query q = make_query(f, &s, f->now_ns);
     struct kap_past_log *log = kap_past_log_open(&q);
     const int64_t newest_ns = kap_past_log_newest(log);
     kap_past_log_close(log);
@@ -85,12 +85,12 @@ int64_t kap_past_lag(const struct kap_past_backfill *f, struct kap_graph *g)
     return newest_ns < f->now_ns && newest_ns >= f->now_ns - LAG_NS ? f->now_ns - newest_ns : 0;
 }
 
-enum kap_status kap_past_lookback(const struct kap_past_backfill *f, struct kap_graph *g, const bool *kept,
+enum kap_status kap_past_lookback(const struct kap_past_backfill_options *f, struct kap_graph *g, const bool *kept,
                                   int64_t *ret, struct kap_error *err)
 {
-    const struct kap_graph_lookback reach = kap_graph_lookback_lost(g, 1, kept);
-    *ret = reach.ns;
-    if (!reach.counts_points || reach.ns == 0)
+    const struct kap_graph_lookback lookback = kap_graph_lookback_lost(g, 1, kept);
+    *ret = lookback.ns;
+    if (!lookback.counts_points || lookback.ns == 0)
         return KAP_OK;
     int64_t interval_ns;
     KAP_TRY(find_interval(f, g, &interval_ns, err));
@@ -100,7 +100,7 @@ enum kap_status kap_past_lookback(const struct kap_past_backfill *f, struct kap_
 
 /* --- points --- */
 
-static bool reads(const struct kap_graph *g, const struct kap_point *p)
+static bool reads_database_of(const struct kap_graph *g, const struct kap_point *p)
 {
     for (size_t i = 0; i < g->ndbrps; i++)
         if (kap_str_eq(g->dbrps[i].db, kap_sym_str(p->db)) && kap_str_eq(g->dbrps[i].rp, kap_sym_str(p->rp)))
@@ -109,145 +109,146 @@ static bool reads(const struct kap_graph *g, const struct kap_point *p)
 }
 
 /* The reader has all points of an hour before it hands out the first, so the hold is looked at once for each hour. */
-static bool is_held(struct task *t, const struct kap_point *p)
+static bool is_buffered(struct task *t, const struct kap_point *p)
 {
     const int64_t hour = p->time_ns / (60 * KAP_MINUTE);
-    if (hour != t->held_hour)
-        kap_input_buffer_keys(t->asked->hold, t->held);
-    t->held_hour = hour;
-    return kap_point_set_has(t->held, kap_point_key(p));
+    if (hour != t->buffered_hour)
+        kap_input_buffer_collect_keys(t->request->reload_buffer, t->buffered_points);
+    t->buffered_hour = hour;
+    return kap_point_set_has(t->buffered_points, kap_point_key(p));
 }
 
-static bool is_missed(const struct filling *f, const struct task *t, const struct kap_point *p)
+static bool is_missed(const struct backfill *f, const struct task *t, const struct kap_point *p)
 {
-    return t->asked->is_restart && t->asked->state.n && !t->anew && f->nmissed < MISSED_POINTS &&
-           p->time_ns >= f->f->now_ns - MISSED_NS;
+    return t->request->is_restart && t->request->state.n && !t->fresh_run && f->nmissed < MISSED_POINTS &&
+           p->time_ns >= f->options->now_ns - MISSED_NS;
 }
 
-static void fill_with_missed(const struct filling *f)
+static void backfill_missed_points(const struct backfill *f)
 {
     for (struct task *t = f->tasks; t < f->tasks + f->n; t++) {
-        struct kap_past_task *asked = t->asked;
-        for (size_t i = 0; i < asked->missed.n && asked->status == KAP_OK; i++)
-            asked->status = kap_backfill_run_point(t->filling, asked->missed.points[i], &asked->err);
-        kap_batch_clear(NULL, &asked->missed);
+        struct kap_past_task *request = t->request;
+        for (size_t i = 0; i < request->missed.n && request->status == KAP_OK; i++)
+            request->status = kap_backfill_run_point(t->run, request->missed.points[i], &request->err);
+        kap_batch_clear(NULL, &request->missed);
     }
 }
 
-static enum kap_status feed(struct filling *f, struct task *t, const struct kap_point *p)
+static enum kap_status feed_task(struct backfill *f, struct task *t, const struct kap_point *p)
 {
-    const bool is_recent = p->time_ns >= f->f->now_ns - LATE_NS;
-    if (is_recent && t->held && is_held(t, p))
+    const bool is_recent = p->time_ns >= f->options->now_ns - LATE_NS;
+    if (is_recent && t->buffered_points && is_buffered(t, p))
         return KAP_OK;
-    const bool is_new = p->time_ns >= t->from_ns && !kap_backfill_run_has(t->filling, p);
-    const bool is_for_anew = t->anew && p->time_ns >= t->asked->lost_from_ns;
-    if (is_recent && (is_new || is_for_anew))
-        kap_point_set_add(t->read, kap_point_key(p));
+    const bool is_new = p->time_ns >= t->from_ns && !kap_backfill_run_has_point(t->run, p);
+    const bool is_for_fresh_run = t->fresh_run && p->time_ns >= t->request->lost_from_ns;
+    if (is_recent && (is_new || is_for_fresh_run))
+        kap_point_set_add(t->used_points, kap_point_key(p));
     if (is_new && is_missed(f, t, p)) {
-        kap_batch_add(&t->asked->missed, p);
+        kap_batch_add(&t->request->missed, p);
         if (++f->nmissed == MISSED_POINTS)
-            fill_with_missed(f);
-        return t->asked->status;
+            backfill_missed_points(f);
+        return t->request->status;
     }
     if (is_new)
-        KAP_TRY(kap_backfill_run_point(t->filling, p, &t->asked->err));
-    return is_for_anew ? kap_backfill_run_point(t->anew, p, &t->asked->err) : KAP_OK;
+        KAP_TRY(kap_backfill_run_point(t->run, p, &t->request->err));
+    return is_for_fresh_run ? kap_backfill_run_point(t->fresh_run, p, &t->request->err) : KAP_OK;
 }
 
-static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
-    struct filling *f = ctx;
+    struct backfill *f = ctx;
     for (size_t i = 0; i < f->n; i++) {
         struct task *t = &f->tasks[i];
-        if (t->asked->status == KAP_OK && reads(t->asked->graph, p))
-            t->asked->status = feed(f, t, p);
+        if (t->request->status == KAP_OK && reads_database_of(t->request->graph, p))
+            t->request->status = feed_task(f, t, p);
     }
-    return f->f->cancel && atomic_load(f->f->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
+    return f->options->cancel && atomic_load(f->options->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
 /* --- the whole --- */
 
 /* Tasks that start together have the same recovery. */
-static struct kap_recovered_series *series_for(const struct filling *f, const struct kap_past_task *asked,
-                                               const struct task *t)
+static struct kap_recovered_series *get_recovered_series(const struct backfill *f, const struct kap_past_task *request,
+                                                         const struct task *t)
 {
-    if (t > f->tasks && t[-1].asked->recovered == asked->recovered)
+    if (t > f->tasks && t[-1].request->recovered == request->recovered)
         return t[-1].series;
-    return asked->recovered ? kap_recovered_series_new(asked->recovered, asked->measurements) : NULL;
+    return request->recovered ? kap_recovered_series_new(request->recovered, request->measurements) : NULL;
 }
 
-static enum kap_status begin_task(const struct filling *f, struct kap_past_task *asked, struct task *ret)
+static enum kap_status begin_task(const struct backfill *f, struct kap_past_task *request, struct task *ret)
 {
-    struct kap_recovered_series *series = series_for(f, asked, ret);
-    struct kap_backfill_run_options options = { .task = asked->id,
-                                                .graph = asked->graph,
-                                                .services = f->f->services,
-                                                .state = asked->state,
-                                                .state_changed = asked->state_changed,
-                                                .state_ns = asked->state_ns,
-                                                .latest_had = series ? kap_recovered_series_latest : NULL,
+    struct kap_recovered_series *series = get_recovered_series(f, request, ret);
+    struct kap_backfill_run_options options = { .task = request->id,
+                                                .graph = request->graph,
+                                                .services = f->options->services,
+                                                .state = request->state,
+                                                .state_changed = request->state_changed,
+                                                .state_ns = request->state_ns,
+                                                .find_latest = series ? kap_recovered_series_latest : NULL,
                                                 .latest_ctx = series,
-                                                .budget_bytes = f->f->budget_bytes,
-                                                .from_ns = asked->from_ns };
-    kap_batch_clear(NULL, &asked->missed);
-    *ret = (struct task){ .asked = asked, .held_hour = INT64_MIN, .series = series };
-    ret->read = asked->hold ? kap_point_set_new() : kap_point_set_ref(f->read);
-    ret->held = asked->hold ? kap_point_set_new() : NULL;
-    KAP_TRY(kap_backfill_run_new(&options, &ret->filling, &asked->err));
-    ret->from_ns = asked->from_ns = KAP_MAX(asked->from_ns, kap_backfill_run_goes_on_from(ret->filling));
-    if (!asked->kept)
+                                                .budget_bytes = f->options->budget_bytes,
+                                                .from_ns = request->from_ns };
+    kap_batch_clear(NULL, &request->missed);
+    *ret = (struct task){ .request = request, .buffered_hour = INT64_MIN, .series = series };
+    ret->used_points = request->reload_buffer ? kap_point_set_new() : kap_point_set_ref(f->used_points);
+    ret->buffered_points = request->reload_buffer ? kap_point_set_new() : NULL;
+    KAP_TRY(kap_backfill_run_new(&options, &ret->run, &request->err));
+    ret->from_ns = request->from_ns = KAP_MAX(request->from_ns, kap_backfill_run_resume_time(ret->run));
+    if (!request->kept_nodes)
         return KAP_OK;
     options.state = KAP_STR("");
-    options.kept = asked->kept;
-    options.from_ns = asked->lost_from_ns;
-    asked->from_ns = KAP_MIN(asked->from_ns, asked->lost_from_ns);
-    return kap_backfill_run_new(&options, &ret->anew, &asked->err);
+    options.kept = request->kept_nodes;
+    options.from_ns = request->lost_from_ns;
+    request->from_ns = KAP_MIN(request->from_ns, request->lost_from_ns);
+    return kap_backfill_run_new(&options, &ret->fresh_run, &request->err);
 }
 
 static void save_task(const struct task *t)
 {
     KAP_AUTO_BUF struct kap_buf kept = { 0 }, others = { 0 };
-    t->asked->read = kap_point_set_ref(t->read);
-    kap_backfill_run_save(t->filling, t->anew ? &kept : &t->asked->filled);
-    if (!t->anew)
+    t->request->used_points = kap_point_set_ref(t->used_points);
+    kap_backfill_run_save(t->run, t->fresh_run ? &kept : &t->request->new_state);
+    if (!t->fresh_run)
         return;
-    kap_backfill_run_save(t->anew, &others);
-    kap_snapshot_merge(t->asked->graph, t->asked->kept, kap_buf_str(&kept), kap_buf_str(&others), &t->asked->filled);
+    kap_backfill_run_save(t->fresh_run, &others);
+    kap_snapshot_merge(t->request->graph, t->request->kept_nodes, kap_buf_str(&kept), kap_buf_str(&others),
+                       &t->request->new_state);
 }
 
-static enum kap_status read_all(struct filling *f, struct kap_error *err)
+static enum kap_status read_all(struct backfill *f, struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
     int64_t from_ns = INT64_MAX;
     for (size_t i = 0; i < f->n; i++) {
-        struct kap_past_task *t = f->tasks[i].asked;
+        struct kap_past_task *t = f->tasks[i].request;
         from_ns = KAP_MIN(from_ns, t->from_ns);
         add_sources(&s, t->graph);
     }
-    const struct kap_past_query q = query_of(f->f, &s, from_ns);
-    const enum kap_status st = kap_past_read(&q, take_point, f, err);
+    const struct kap_past_query q = make_query(f->options, &s, from_ns);
+    const enum kap_status st = kap_past_read(&q, on_point, f, err);
     kap_past_sources_done(&s);
     return st;
 }
 
-enum kap_status kap_past_backfill(const struct kap_past_backfill *f, struct kap_past_task **tasks, size_t n,
+enum kap_status kap_past_backfill(const struct kap_past_backfill_options *f, struct kap_past_task **tasks, size_t n,
                                   struct kap_error *err)
 {
     KAP_AUTO_FREE struct task *v = KAP_ARRAY(struct task, n + 1);
-    struct filling all = { f, v, n, kap_point_set_new() };
+    struct backfill all = { f, v, n, kap_point_set_new() };
     for (size_t i = 0; i < n; i++)
         tasks[i]->status = begin_task(&all, tasks[i], &v[i]);
     const enum kap_status st = read_all(&all, err);
     for (size_t i = 0; i < n; i++) {
         if (st == KAP_OK && tasks[i]->status == KAP_OK)
             save_task(&v[i]);
-        kap_backfill_run_free(v[i].filling);
-        kap_backfill_run_free(v[i].anew);
-        kap_point_set_unref(v[i].read);
-        kap_point_set_unref(v[i].held);
+        kap_backfill_run_free(v[i].run);
+        kap_backfill_run_free(v[i].fresh_run);
+        kap_point_set_unref(v[i].used_points);
+        kap_point_set_unref(v[i].buffered_points);
         if (i + 1 == n || v[i + 1].series != v[i].series)
             kap_recovered_series_free(v[i].series);
     }
-    kap_point_set_unref(all.read);
+    kap_point_set_unref(all.used_points);
     return st;
 }

@@ -23,23 +23,23 @@ struct kap_past_task {
     int64_t from_ns; /* points from then on are needed; later: from when on they were read */
     /* After a change of the script: the nodes that have kept their state (stream/runtime/kept_nodes.h), and from when on the
      * others need points. NULL: they need none. */
-    const bool *kept;
+    const bool *kept_nodes;
     int64_t lost_from_ns;
     /* The input since a reload. Its points are left to the live task, so that their outputs are not lost. NULL: none. */
-    const struct kap_input_buffer *hold;
+    const struct kap_input_buffer *reload_buffer;
     /* The task ran until a moment ago. The newest points that its state lacks are left to the live task, as a client that
      * sends them again would have had their outputs. */
     bool is_restart;
     /* The result: */
     struct kap_batch missed; /* these points; the caller's */
-    struct kap_point_set
-        *read; /* the points that may still arrive here: those of the last minutes. A reference; NULL: it failed */
-    struct kap_buf filled; /* the caller's */
+    struct kap_point_set *
+        used_points; /* the points that may still arrive here: those of the last minutes. A reference; NULL: it failed */
+    struct kap_buf new_state; /* the caller's */
     enum kap_status status;
     struct kap_error err;
 };
 
-struct kap_past_backfill {
+struct kap_past_backfill_options {
     const char *log; /* these three: see struct kap_past_query */
     int64_t log_until_ns;
     struct kap_influxdb *influxdb;
@@ -50,15 +50,15 @@ struct kap_past_backfill {
 };
 
 /* Failures are InfluxDB's; those of single tasks are in their results. */
-enum kap_status kap_past_backfill(const struct kap_past_backfill *f, struct kap_past_task **tasks, size_t n,
+enum kap_status kap_past_backfill(const struct kap_past_backfill_options *f, struct kap_past_task **tasks, size_t n,
                                   struct kap_error *err);
 
 /* How far the data of a running task are behind the clock, by the newest point of its measurements in the log; at most a day. */
-int64_t kap_past_lag(const struct kap_past_backfill *f, struct kap_graph *g);
+int64_t kap_past_lag(const struct kap_past_backfill_options *f, struct kap_graph *g);
 
 /* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_lookback_lost(); may be NULL. Points are read only where
  * a node needs a number of points. */
-enum kap_status kap_past_lookback(const struct kap_past_backfill *f, struct kap_graph *g, const bool *kept,
+enum kap_status kap_past_lookback(const struct kap_past_backfill_options *f, struct kap_graph *g, const bool *kept,
                                   int64_t *ret, struct kap_error *err);
 
 #endif

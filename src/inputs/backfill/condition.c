@@ -6,7 +6,7 @@
 
 enum { CONDITION_BYTES = 4000, DEPTH_MAX = 50 }; /* a query is part of a URL */
 
-struct writing {
+struct translation {
     const struct kap_past_schema *schema;
     struct kap_buf *out;
     bool is_whole; /* no part was left out */
@@ -56,22 +56,22 @@ static void write_escaped(struct kap_buf *out, struct kap_str s, char quote)
 }
 
 /* Splits "name" OP literal, in either order. */
-static bool split(const struct kap_expr *e, const struct kap_expr **name, const struct kap_expr **literal)
+static bool split_comparison(const struct kap_expr *e, const struct kap_expr **name, const struct kap_expr **literal)
 {
     if (e->kind != KAP_EXPR_BINARY)
         return false;
-    const bool is_turned = e->left->kind != KAP_EXPR_REFERENCE;
-    *name = is_turned ? e->right : e->left;
-    *literal = is_turned ? e->left : e->right;
+    const bool is_swapped = e->left->kind != KAP_EXPR_REFERENCE;
+    *name = is_swapped ? e->right : e->left;
+    *literal = is_swapped ? e->left : e->right;
     return (*name)->kind == KAP_EXPR_REFERENCE && (*literal)->kind == KAP_EXPR_LITERAL;
 }
 
 /* Series without the tag are selected too: the node counts an error for their points, which shows a misspelt name. */
-static bool write_comparison(struct writing *w, const struct kap_expr *e)
+static bool write_comparison(struct translation *w, const struct kap_expr *e)
 {
     const struct kap_expr *name, *literal;
-    if (!split(e, &name, &literal) || !is_plain(name->name) || name->name.n == 0 || kap_str_is(name->name, "time") ||
-        kap_past_schema_has(w->schema, name->name))
+    if (!split_comparison(e, &name, &literal) || !is_plain(name->name) || name->name.n == 0 ||
+        kap_str_is(name->name, "time") || kap_past_schema_has(w->schema, name->name))
         return false;
     const bool is_text = (e->op == KAP_OP_EQ || e->op == KAP_OP_NE) && literal->value.type == KAP_STRING &&
                          is_plain(literal->value.s);
@@ -90,7 +90,7 @@ static bool write_comparison(struct writing *w, const struct kap_expr *e)
 }
 
 /* False: the expression may be true for any series, and nothing was written. */
-static bool write_expr(struct writing *w, const struct kap_expr *e, int depth)
+static bool write_expr(struct translation *w, const struct kap_expr *e, int depth)
 {
     if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR) || depth > DEPTH_MAX) {
         const bool is_written = write_comparison(w, e);
@@ -114,28 +114,28 @@ static bool write_expr(struct writing *w, const struct kap_expr *e, int depth)
 }
 
 /* The comparison by which the engine keeps series from the node: the first "name" == 'text' among those joined by AND. */
-static const struct kap_expr *first_equality(const struct kap_expr *e)
+static const struct kap_expr *find_first_equality(const struct kap_expr *e)
 {
     const struct kap_expr *name, *literal;
     if (e->kind == KAP_EXPR_BINARY && e->op == KAP_OP_AND) {
-        const struct kap_expr *left = first_equality(e->left);
-        return left ? left : first_equality(e->right);
+        const struct kap_expr *left = find_first_equality(e->left);
+        return left ? left : find_first_equality(e->right);
     }
-    return split(e, &name, &literal) && e->op == KAP_OP_EQ && literal->value.type == KAP_STRING ? e : NULL;
+    return split_comparison(e, &name, &literal) && e->op == KAP_OP_EQ && literal->value.type == KAP_STRING ? e : NULL;
 }
 
 /* A point that a condition on fields drops still advances the time of windows and joins, so its series is needed. */
 static bool write_filter(const struct kap_past_filter *f, const struct kap_past_schema *schema, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct writing w = { schema, &text, true };
+    struct translation w = { schema, &text, true };
     if (has_state(f->where) || !write_expr(&w, f->where, 0))
         return false;
-    if (w.is_whole || !f->shows_time) {
+    if (w.is_whole || !f->advances_time) {
         kap_buf_add(out, kap_buf_str(&text));
         return true;
     }
-    const struct kap_expr *first = first_equality(f->where);
+    const struct kap_expr *first = find_first_equality(f->where);
     w.out = out;
     return first && write_comparison(&w, first);
 }

@@ -10,24 +10,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FORM "kapacitor past 2\n"
+#define FORMAT_LINE "kapacitor past 2\n"
 #define FILE_BYTES ((size_t)1 << 30) /* unpacked */
 #define BLOCK_BYTES 4096
 
 /* The key stands in the file, too. */
-static void write_key(struct kap_str key, struct kap_buf *b)
+static void write_header(struct kap_str key, struct kap_buf *b)
 {
-    kap_buf_addf(b, FORM "%zu\n", key.n);
+    kap_buf_addf(b, FORMAT_LINE "%zu\n", key.n);
     kap_buf_add(b, key);
 }
 
-static char *path_of(const char *folder, const struct kap_buf *key, int64_t hour_ns)
+static char *make_path(const char *folder, const struct kap_buf *header, int64_t hour_ns)
 {
-    return kap_asprintf("%s/%016llx/%lld", folder, (unsigned long long)kap_str_hash(kap_buf_str(key)),
+    return kap_asprintf("%s/%016llx/%lld", folder, (unsigned long long)kap_str_hash(kap_buf_str(header)),
                         (long long)(hour_ns / KAP_HOUR));
 }
 
-static bool read_all(const char *path, struct kap_buf *to)
+static bool read_file(const char *path, struct kap_buf *to)
 {
     FILE *f = fopen(path, "rbe");
     if (!f)
@@ -42,11 +42,11 @@ static bool read_all(const char *path, struct kap_buf *to)
 }
 
 /* Its size unpacked, which gzip has at the end: room is made for that. */
-static size_t unpacked_size(const struct kap_buf *packed)
+static size_t get_uncompressed_size(const struct kap_buf *compressed)
 {
     uint32_t n = 0;
-    if (packed->n >= sizeof n)
-        memcpy(&n, packed->p + packed->n - sizeof n, sizeof n);
+    if (compressed->n >= sizeof n)
+        memcpy(&n, compressed->p + compressed->n - sizeof n, sizeof n);
     return KAP_MIN((size_t)n, FILE_BYTES);
 }
 
@@ -54,11 +54,12 @@ bool kap_hour_cache_load(const char *folder, struct kap_str key, int64_t hour_ns
                          const struct kap_sym *rp, struct kap_past_points *to)
 {
     KAP_AUTO_BUF struct kap_buf head = { 0 };
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    KAP_AUTO_BUF struct kap_buf compressed = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    write_key(key, &head);
-    KAP_AUTO_FREE char *path = path_of(folder, &head, hour_ns);
-    if (!read_all(path, &packed) || !kap_gunzip(kap_buf_str(&packed), unpacked_size(&packed), &text) ||
+    write_header(key, &head);
+    KAP_AUTO_FREE char *path = make_path(folder, &head, hour_ns);
+    if (!read_file(path, &compressed) ||
+        !kap_gunzip(kap_buf_str(&compressed), get_uncompressed_size(&compressed), &text) ||
         !kap_str_has_prefix(kap_buf_str(&text), kap_buf_str(&head)))
         return false;
     struct kap_past_points *points = kap_past_points_new();
@@ -69,16 +70,16 @@ bool kap_hour_cache_load(const char *folder, struct kap_str key, int64_t hour_ns
     return ok;
 }
 
-static bool write_all(const char *path, const struct kap_buf *text)
+static bool write_file_atomically(const char *path, const struct kap_buf *text)
 {
-    KAP_AUTO_FREE char *beside = kap_asprintf("%s.%d", path, (int)getpid());
-    FILE *f = kap_create_private(beside);
+    KAP_AUTO_FREE char *temporary = kap_asprintf("%s.%d", path, (int)getpid());
+    FILE *f = kap_create_private(temporary);
     if (!f)
         return false;
     bool ok = fwrite(text->p, 1, text->n, f) == text->n;
-    ok = fclose(f) == 0 && ok && rename(beside, path) == 0;
+    ok = fclose(f) == 0 && ok && rename(temporary, path) == 0;
     if (!ok)
-        (void)unlink(beside);
+        (void)unlink(temporary);
     return ok;
 }
 
@@ -86,17 +87,19 @@ uint64_t kap_hour_cache_save(const char *folder, struct kap_str key, int64_t hou
                              const struct kap_past_points *points)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    write_key(key, &text);
-    KAP_AUTO_FREE char *path = path_of(folder, &text, hour_ns);
+    KAP_AUTO_BUF struct kap_buf compressed = { 0 };
+    write_header(key, &text);
+    KAP_AUTO_FREE char *path = make_path(folder, &text, hour_ns);
     if (kap_past_points_count(points) == 0) {
         (void)unlink(path); /* it had points when it was read before */
         return 0;
     }
     KAP_AUTO_FREE char *parent = kap_strndup(path, (size_t)(strrchr(path, '/') - path));
     kap_past_points_write(points, &text);
-    kap_gzip(kap_buf_str(&text), &packed);
-    return kap_make_folder(parent, 0700, NULL) == KAP_OK && write_all(path, &packed) ? packed.n + BLOCK_BYTES : 0;
+    kap_gzip(kap_buf_str(&text), &compressed);
+    return kap_make_folder(parent, 0700, NULL) == KAP_OK && write_file_atomically(path, &compressed)
+               ? compressed.n + BLOCK_BYTES
+               : 0;
 }
 
 /* --- the limit --- */
@@ -143,7 +146,7 @@ static void add_folder(struct files *to, char *path)
     kap_free(path);
 }
 
-static int by_use(const void *a, const void *b)
+static int compare_last_use(const void *a, const void *b)
 {
     const struct timespec x = ((const struct file *)a)->used, y = ((const struct file *)b)->used;
     if (x.tv_sec != y.tv_sec)
@@ -156,7 +159,7 @@ void kap_hour_cache_limit(const char *folder, uint64_t max_bytes)
     struct files all = { 0 };
     each_entry(folder, add_folder, &all);
     if (all.bytes > max_bytes)
-        qsort(all.v, all.n, sizeof *all.v, by_use);
+        qsort(all.v, all.n, sizeof *all.v, compare_last_use);
     for (size_t i = 0; i < all.n; i++) {
         if (all.bytes > max_bytes && unlink(all.v[i].path) == 0)
             all.bytes -= all.v[i].bytes;

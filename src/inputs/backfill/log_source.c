@@ -6,16 +6,16 @@
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 
-struct part { /* the points of a series in one hour */
+struct series_hour { /* the points of a series in one hour */
     struct kap_pack pack;
     bool is_unsorted;
 };
 
 struct series {
-    const struct kap_series *of;
+    const struct kap_series *identity;
     const struct kap_past_source *source;
-    struct part *parts;   /* by hour, while hours are read; NULL: it has no points in them */
-    int64_t latest_ns[2]; /* the newest first; INT64_MIN: none */
+    struct series_hour *hours; /* by hour, while hours are read; NULL: it has no points in them */
+    int64_t latest_ns[2];      /* the newest first; INT64_MIN: none */
 };
 
 struct kap_past_log {
@@ -27,7 +27,7 @@ struct kap_past_log {
     size_t nids;
     /* of the present scan */
     int64_t from_ns, to_ns;
-    void (*take)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i);
+    void (*on_point)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i);
     int64_t first_ns, last_ns;
     size_t nhours;
     struct series **found; /* in the order of their first points */
@@ -48,23 +48,23 @@ static const struct kap_past_source *find_source(const struct kap_past_query *q,
     return NULL;
 }
 
-static const struct kap_source *source_of(void *ctx, const struct kap_logged_family *f)
+static const struct kap_source *select_measurement(void *ctx, const struct kap_logged_family *f)
 {
     struct kap_past_log *l = ctx;
     return find_source(l->q, f->db, f->rp, f->name) ? kap_own_series_source(&l->own, f->db, f->rp) : NULL;
 }
 
-static struct series *find_series(struct kap_past_log *l, const struct kap_series *of)
+static struct series *find_or_add_series(struct kap_past_log *l, const struct kap_series *series)
 {
-    const struct kap_family *f = of->family;
-    const uint64_t identity[] = { (uintptr_t)f, kap_series_tags(of)->hash };
+    const struct kap_family *f = series->family;
+    const uint64_t identity[] = { (uintptr_t)f, kap_series_tags(series)->hash };
     const struct kap_str key = kap_strn((const char *)identity, sizeof identity);
     struct series *s = kap_map_get(l->series, key);
     if (s)
         return s;
     s = KAP_NEW(struct series);
     *s = (struct series){
-        .of = of,
+        .identity = series,
         .source = find_source(l->q, kap_sym_str(f->source->db), kap_sym_str(f->source->rp), kap_sym_str(f->name)),
         .latest_ns = { INT64_MIN, INT64_MIN },
     };
@@ -72,42 +72,42 @@ static struct series *find_series(struct kap_past_log *l, const struct kap_serie
     return s;
 }
 
-static struct series *series_of(struct kap_past_log *l, const struct kap_line_point *p)
+static struct series *get_point_series(struct kap_past_log *l, const struct kap_line_point *p)
 {
     size_t n = l->nids;
     KAP_GROW(l->by_id, l->nids, (size_t)p->series_id + 1);
     for (; n < l->nids; n++)
         l->by_id[n] = NULL;
     if (!l->by_id[p->series_id])
-        l->by_id[p->series_id] = find_series(l, p->series);
+        l->by_id[p->series_id] = find_or_add_series(l, p->series);
     return l->by_id[p->series_id];
 }
 
-static bool take_points(void *ctx, int64_t arrived_ns, struct kap_line_batch *b)
+static bool on_log_entry(void *ctx, int64_t arrived_ns, struct kap_line_batch *b)
 {
     struct kap_past_log *l = ctx;
     for (size_t i = 0; i < b->n; i++)
         if (b->points[i].time_ns >= l->from_ns && b->points[i].time_ns < l->to_ns)
-            l->take(l, b, i);
+            l->on_point(l, b, i);
     return !l->q->cancel || !atomic_load(l->q->cancel);
 }
 
 static void scan(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
-                 void (*take)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i))
+                 void (*on_point)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i))
 {
     l->from_ns = KAP_MAX(from_ns, l->q->from_ns);
     l->to_ns = KAP_MIN(to_ns, l->q->to_ns);
-    l->take = take;
+    l->on_point = on_point;
     if (l->reader && l->from_ns < l->to_ns)
-        kap_log_reader_points(l->reader,
-                              &(struct kap_log_query){ l->own.cache, source_of, l, l->from_ns, l->to_ns - 1,
-                                                       .until_ns = l->q->log_until_ns },
-                              take_points);
+        kap_log_reader_each_batch(l->reader,
+                                  &(struct kap_log_query){ l->own.cache, select_measurement, l, l->from_ns,
+                                                           l->to_ns - 1, .until_ns = l->q->log_until_ns },
+                                  on_log_entry);
 }
 
 /* --- hours --- */
 
-static bool is_needed(const struct kap_past_source *s, const struct kap_sym *name)
+static bool is_field_needed(const struct kap_past_source *s, const struct kap_sym *name)
 {
     for (size_t i = 0; i < s->nfields; i++)
         if (s->fields[i] == name)
@@ -118,21 +118,21 @@ static bool is_needed(const struct kap_past_source *s, const struct kap_sym *nam
 /* A point without a needed field keeps its first one, as each point has a field. */
 static void pack_point(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
-    struct kap_line_room room;
+    struct kap_line_field_buf storage;
     struct kap_point p;
-    struct series *s = series_of(l, &b->points[i]);
+    struct series *s = get_point_series(l, &b->points[i]);
     size_t n = 0;
-    kap_line_batch_point(b, i, &room, &p);
+    kap_line_batch_point(b, i, &storage, &p);
     KAP_GROW(l->fields, l->fields_cap, p.nfields);
     for (uint32_t k = 0; k < p.nfields; k++)
-        if (is_needed(s->source, p.fields[k].key))
+        if (is_field_needed(s->source, p.fields[k].key))
             l->fields[n++] = p.fields[k];
-    if (!s->parts) {
-        s->parts = KAP_ARRAY(struct part, l->nhours);
+    if (!s->hours) {
+        s->hours = KAP_ARRAY(struct series_hour, l->nhours);
         KAP_GROW(l->found, l->found_cap, l->nfound + 1);
         l->found[l->nfound++] = s;
     }
-    struct part *part = &s->parts[(p.time_ns - l->first_ns) / KAP_HOUR];
+    struct series_hour *part = &s->hours[(p.time_ns - l->first_ns) / KAP_HOUR];
     part->is_unsorted |= part->pack.points && p.time_ns < part->pack.last.time_ns;
     kap_pack_add(&part->pack, p.time_ns, n ? l->fields : p.fields, n ? n : KAP_MIN(p.nfields, 1U));
 }
@@ -145,13 +145,13 @@ void kap_past_log_hours(struct kap_past_log *l, int64_t first_ns, struct kap_pas
     scan(l, first_ns, first_ns + (int64_t)n * KAP_HOUR, pack_point);
     for (size_t i = 0; i < l->nfound; i++) {
         struct series *s = l->found[i];
-        const struct kap_family *f = s->of->family;
+        const struct kap_family *f = s->identity->family;
         const struct kap_point of = {
-            .db = f->source->db, .rp = f->source->rp, .name = f->name, .tags = kap_series_tags(s->of)
+            .db = f->source->db, .rp = f->source->rp, .name = f->name, .tags = kap_series_tags(s->identity)
         };
         for (size_t hour = 0; hour < n; hour++)
-            kap_past_points_add_logged(hours[hour], &of, &s->parts[hour].pack, !s->parts[hour].is_unsorted);
-        kap_free(KAP_STEAL(s->parts));
+            kap_past_points_add_logged(hours[hour], &of, &s->hours[hour].pack, !s->hours[hour].is_unsorted);
+        kap_free(KAP_STEAL(s->hours));
     }
 }
 
@@ -187,14 +187,15 @@ int64_t kap_past_log_newest(struct kap_past_log *l)
 {
     l->last_ns = INT64_MIN;
     if (l->reader)
-        kap_log_reader_names(l->reader, &(struct kap_log_query){ l->own.cache, source_of, l, INT64_MIN, INT64_MAX },
-                             note_spans);
+        kap_log_reader_each_segment(
+            l->reader, &(struct kap_log_query){ l->own.cache, select_measurement, l, INT64_MIN, INT64_MAX },
+            note_spans);
     return l->last_ns;
 }
 
 static void note_latest(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
-    int64_t *latest_ns = series_of(l, &b->points[i])->latest_ns;
+    int64_t *latest_ns = get_point_series(l, &b->points[i])->latest_ns;
     const int64_t time_ns = b->points[i].time_ns;
     if (time_ns != latest_ns[0])
         latest_ns[1] = KAP_MAX(latest_ns[1], KAP_MIN(latest_ns[0], time_ns));

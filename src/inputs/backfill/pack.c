@@ -5,15 +5,15 @@
 #include <math.h>
 
 #define DECIMALS_MAX 9
-#define EXACT INT64_C(9007199254740992) /* up to there doubles hold each integer */
+#define MAX_EXACT_INT INT64_C(9007199254740992) /* up to there doubles hold each integer */
 enum { CODE_MISSING, CODE_NEW, CODE_MORE };
 enum { NO_DECIMAL = 255 };
 
-static const double power[DECIMALS_MAX + 1] = { 1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9 };
+static const double powers_of_ten[DECIMALS_MAX + 1] = { 1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9 };
 
 /* --- writing --- */
 
-static bool has_type(const struct kap_pack_column *c, const struct kap_field *f)
+static bool matches_column(const struct kap_pack_column *c, const struct kap_field *f)
 {
     return f->key == c->key && f->v.type == c->type;
 }
@@ -26,11 +26,11 @@ static size_t skip_missing(const struct kap_field *fields, size_t n, size_t k)
 }
 
 /* Whether the fields are some of the shape, in its order. */
-static bool fits(const struct kap_pack_state *s, const struct kap_field *fields, size_t n)
+static bool fits_shape(const struct kap_pack_state *s, const struct kap_field *fields, size_t n)
 {
     size_t k = skip_missing(fields, n, 0);
     for (size_t i = 0; i < s->n && k < n; i++)
-        if (has_type(&s->columns[i], &fields[k]))
+        if (matches_column(&s->columns[i], &fields[k]))
             k = skip_missing(fields, n, k + 1);
     return k == n;
 }
@@ -70,11 +70,11 @@ static void put_number(struct kap_buf *b, struct kap_pack_column *c, int64_t i)
 
 static bool is_decimal(double f, uint8_t decimals, int64_t *ret)
 {
-    const double scaled = f * power[decimals];
-    if (!(fabs(scaled) < (double)EXACT) || (f == 0 && signbit(f)))
+    const double scaled = f * powers_of_ten[decimals];
+    if (!(fabs(scaled) < (double)MAX_EXACT_INT) || (f == 0 && signbit(f)))
         return false;
     *ret = llrint(scaled);
-    return (double)*ret / power[decimals] == f;
+    return (double)*ret / powers_of_ten[decimals] == f;
 }
 
 static void put_float(struct kap_buf *b, struct kap_pack_column *c, double f)
@@ -127,14 +127,14 @@ void kap_pack_add(struct kap_pack *p, int64_t time_ns, const struct kap_field *f
     size_t k = skip_missing(fields, n, 0);
     if (k == n)
         return;
-    uint64_t late = kap_zigzag((uint64_t)time_ns - (uint64_t)s->time_ns - (uint64_t)s->step_ns);
-    if (late == UINT64_MAX || s->n == 0 || !fits(s, fields, n)) {
+    uint64_t deviation = kap_zigzag((uint64_t)time_ns - (uint64_t)s->time_ns - (uint64_t)s->step_ns);
+    if (deviation == UINT64_MAX || s->n == 0 || !fits_shape(s, fields, n)) {
         put_shape(p, time_ns, fields, n);
-        late = 0;
+        deviation = 0;
     }
-    kap_add_u64(&p->bytes, late + 1);
+    kap_add_u64(&p->bytes, deviation + 1);
     for (size_t i = 0; i < s->n; i++) {
-        if (k < n && has_type(&s->columns[i], &fields[k])) {
+        if (k < n && matches_column(&s->columns[i], &fields[k])) {
             put_value(&p->bytes, &s->columns[i], &fields[k].v);
             k = skip_missing(fields, n, k + 1);
         } else {
@@ -187,7 +187,7 @@ static struct kap_value get_float(struct kap_reader *in, struct kap_pack_column 
     } else {
         c->last = (int64_t)((uint64_t)c->last + kap_unzigzag(code - CODE_MORE));
     }
-    return kap_value_f((double)c->last / power[c->decimals]);
+    return kap_value_f((double)c->last / powers_of_ten[c->decimals]);
 }
 
 static struct kap_value get_int(struct kap_reader *in, struct kap_pack_column *c, uint64_t code)
@@ -223,12 +223,12 @@ bool kap_pack_next(struct kap_pack_reader *r, struct kap_point *ret)
     struct kap_reader *in = &r->bytes;
     if (in->in.n == 0)
         return false;
-    uint64_t late = kap_get_u64(in, "step");
-    if (late == 0) {
+    uint64_t step_code = kap_get_u64(in, "step");
+    if (step_code == 0) {
         get_shape(r);
-        late = kap_get_u64(in, "step");
+        step_code = kap_get_u64(in, "step");
     }
-    if (late == 0 || s->n == 0)
+    if (step_code == 0 || s->n == 0)
         kap_reader_fail(in, "step");
     uint32_t n = 0;
     for (size_t i = 0; i < s->n && !in->bad; i++) {
@@ -236,7 +236,7 @@ bool kap_pack_next(struct kap_pack_reader *r, struct kap_point *ret)
         if (code != CODE_MISSING)
             r->fields[n++] = (struct kap_field){ s->columns[i].key, get_value(in, &s->columns[i], code) };
     }
-    const uint64_t time = (uint64_t)s->time_ns + (uint64_t)s->step_ns + kap_unzigzag(late - 1);
+    const uint64_t time = (uint64_t)s->time_ns + (uint64_t)s->step_ns + kap_unzigzag(step_code - 1);
     s->step_ns = (int64_t)(time - (uint64_t)s->time_ns);
     s->time_ns = (int64_t)time;
     ret->time_ns = s->time_ns;

@@ -40,7 +40,7 @@ size_t kap_past_points_count(const struct kap_past_points *p)
 }
 
 /* InfluxDB says "" for a tag that the series lacks. */
-static const struct kap_tags *without_empty(const struct kap_tags *t)
+static const struct kap_tags *remove_empty_tags(const struct kap_tags *t)
 {
     size_t n = 0;
     struct kap_tag *v = KAP_ARRAY(struct kap_tag, t->n + 1);
@@ -52,7 +52,7 @@ static const struct kap_tags *without_empty(const struct kap_tags *t)
     return own;
 }
 
-static int by_time(const void *a, const void *b)
+static int compare_times(const void *a, const void *b)
 {
     const struct kap_point *x = a, *y = b;
     return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
@@ -65,7 +65,7 @@ void kap_past_points_sort(struct kap_block *b)
     for (size_t i = 1; i < b->n && sorted; i++)
         sorted = b->points[i - 1].time_ns <= b->points[i].time_ns;
     if (!sorted)
-        kap_sort_stable(b->points, b->n, sizeof *b->points, by_time);
+        kap_sort_stable(b->points, b->n, sizeof *b->points, compare_times);
 }
 
 static struct series *add_series(struct kap_past_points *p)
@@ -77,7 +77,7 @@ static struct series *add_series(struct kap_past_points *p)
 }
 
 /* The buffer grew in steps; it stays as it is from now on. */
-static void finish(struct kap_past_points *p, struct series *s)
+static void finish_series(struct kap_past_points *p, struct series *s)
 {
     if (s->pack.bytes.n)
         s->pack.bytes.p = kap_realloc(s->pack.bytes.p, s->pack.bytes.cap = s->pack.bytes.n + 1);
@@ -92,10 +92,10 @@ void kap_past_points_add_some(struct kap_past_points *p, const struct kap_sym *d
     if (n == 0)
         return;
     struct series *s = add_series(p);
-    *s = (struct series){ .db = db, .rp = rp, .name = b->name, .tags = without_empty(b->tags) };
+    *s = (struct series){ .db = db, .rp = rp, .name = b->name, .tags = remove_empty_tags(b->tags) };
     for (size_t i = first; i < first + n; i++)
         kap_pack_add(&s->pack, b->points[i].time_ns, b->points[i].fields, b->points[i].nfields);
-    finish(p, s);
+    finish_series(p, s);
 }
 
 void kap_past_points_add(struct kap_past_points *p, const struct kap_sym *db, const struct kap_sym *rp,
@@ -129,7 +129,7 @@ void kap_past_points_add_logged(struct kap_past_points *p, const struct kap_poin
         sort_pack(of, pack);
     struct series *s = add_series(p);
     *s = (struct series){ of->db, of->rp, of->name, kap_tags_ref(of->tags), *pack, true };
-    finish(p, s);
+    finish_series(p, s);
 }
 
 void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from)
@@ -194,7 +194,7 @@ enum kap_status kap_past_points_read(struct kap_past_points *p, struct kap_str b
         *s = (struct series){ .db = db, .rp = rp, .name = kap_sym(get_text(&in)), .tags = get_tags(&in) };
         s->pack.points = kap_get_le64(&in, "points");
         kap_buf_add(&s->pack.bytes, get_text(&in));
-        finish(p, s);
+        finish_series(p, s);
     }
     return in.bad || in.in.n ? kap_fail(err, KAP_EINVAL, "the file is damaged") : KAP_OK;
 }
@@ -204,28 +204,28 @@ enum kap_status kap_past_points_read(struct kap_past_points *p, struct kap_str b
 struct cursor {
     struct kap_pack_reader reader;
     struct kap_point point; /* the next one */
-    size_t number;
+    size_t index;
     const struct cursor *logged; /* the same series from the input log, with a lower number; NULL: there is none */
-    int64_t given_ns;            /* the time of the point that was handed out last */
+    int64_t previous_ns;         /* the time of the point that was handed out last */
 };
 
-static int earlier(const void *a, const void *b)
+static int compare_cursors(const void *a, const void *b)
 {
     const struct cursor *x = a, *y = b;
     if (x->point.time_ns != y->point.time_ns)
         return x->point.time_ns < y->point.time_ns ? -1 : 1;
-    return x->number < y->number ? -1 : x->number > y->number;
+    return x->index < y->index ? -1 : x->index > y->index;
 }
 
-static void begin(struct cursor *c, const struct series *s, size_t number)
+static void init_cursor(struct cursor *c, const struct series *s, size_t series_index)
 {
-    c->number = number;
-    c->given_ns = INT64_MIN;
+    c->index = series_index;
+    c->previous_ns = INT64_MIN;
     c->reader.bytes.in = kap_buf_str(&s->pack.bytes);
     c->point = (struct kap_point){ .db = s->db, .rp = s->rp, .name = s->name, .tags = s->tags };
 }
 
-static void find_copies(const struct kap_past_points *p, struct cursor *cursors)
+static void link_logged_series(const struct kap_past_points *p, struct cursor *cursors)
 {
     struct kap_map *logged = kap_map_new();
     for (size_t i = 0; i < p->n; i++) {
@@ -246,18 +246,18 @@ enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_f
     struct kap_heap heap;
     enum kap_status st = KAP_OK;
     bool damaged = false;
-    kap_heap_init(&heap, earlier, NULL);
+    kap_heap_init(&heap, compare_cursors, NULL);
     for (size_t i = 0; i < p->n; i++) {
-        begin(&cursors[i], &p->v[i], i);
+        init_cursor(&cursors[i], &p->v[i], i);
         if (kap_pack_next(&cursors[i].reader, &cursors[i].point))
             kap_heap_push(&heap, &cursors[i]);
         damaged |= cursors[i].reader.bytes.bad != NULL;
     }
-    find_copies(p, cursors);
+    link_logged_series(p, cursors);
     while (st == KAP_OK && (c = kap_heap_pop(&heap))) {
-        if (!c->logged || c->logged->given_ns != c->point.time_ns)
+        if (!c->logged || c->logged->previous_ns != c->point.time_ns)
             st = fn(ctx, &c->point, err);
-        c->given_ns = c->point.time_ns;
+        c->previous_ns = c->point.time_ns;
         if (kap_pack_next(&c->reader, &c->point))
             kap_heap_push(&heap, c);
         damaged |= c->reader.bytes.bad != NULL;

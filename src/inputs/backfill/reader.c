@@ -9,14 +9,14 @@
 #define HOURS_MAX 24 /* asked for at a time */
 #define DAY_NS (HOURS_MAX * KAP_HOUR)
 #define EDGE_NS (INT64_MAX - 2 * DAY_NS) /* up to there, hours are computed without overflow */
-#define POINTS_MANY 500000               /* of one query: the next one asks for less */
+#define TARGET_POINTS 500000             /* of one query: the next one asks for less */
 #define SETTLED_NS (2 * KAP_HOUR)        /* after its end an hour hardly changes */
 
 struct reading {
     struct kap_past_query q;
     struct kap_past_log *log;
     struct kap_past_select *selects; /* one for each source, if there is an InfluxDB */
-    size_t n;
+    size_t nselects;
     struct kap_past_points *hours[HOURS_MAX]; /* of all sources, from first_ns on */
     int64_t first_ns;
     int64_t begin_ns, end_ns; /* what is asked for: the range, with the whole of hours that are cached */
@@ -27,7 +27,7 @@ struct reading {
     void *ctx;
     /* of the query under way */
     struct kap_past_select *select;
-    struct kap_past_points *parts[HOURS_MAX];
+    struct kap_past_points *response_hours[HOURS_MAX];
 };
 
 static uint64_t span(int64_t from_ns, int64_t to_ns)
@@ -35,14 +35,14 @@ static uint64_t span(int64_t from_ns, int64_t to_ns)
     return (uint64_t)to_ns - (uint64_t)from_ns;
 }
 
-static int64_t hour_of(int64_t ns)
+static int64_t floor_to_hour(int64_t ns)
 {
     const int64_t rest = ns % KAP_HOUR;
     return ns - rest - (rest < 0 ? KAP_HOUR : 0);
 }
 
 /* "Query would scan 500 Parquet files, exceeding the file limit", "max-select-point limit exceeded", .. */
-static bool is_too_much(const struct kap_error *err)
+static bool is_query_too_large(const struct kap_error *err)
 {
     return strcasestr(err->msg, "file limit") || strcasestr(err->msg, "limit exceed") ||
            strcasestr(err->msg, "limit reached");
@@ -57,11 +57,11 @@ static enum kap_status open_reading(const struct kap_past_query *q, struct readi
     r->q.to_ns = KAP_MIN(q->to_ns, EDGE_NS);
     r->selects = KAP_ARRAY(struct kap_past_select, q->nsources + 1);
     r->log = kap_past_log_open(&r->q);
-    while (q->influxdb && r->n < q->nsources) {
-        struct kap_past_select *s = &r->selects[r->n];
-        const enum kap_status st = kap_past_select_open(&r->q, &q->sources[r->n++], s, err);
+    while (q->influxdb && r->nselects < q->nsources) {
+        struct kap_past_select *s = &r->selects[r->nselects];
+        const enum kap_status st = kap_past_select_open(&r->q, &q->sources[r->nselects++], s, err);
         if (st != KAP_OK)
-            return kap_past_select_blame(s, q->from_ns, q->to_ns, st, err);
+            return kap_past_select_wrap_error(s, q->from_ns, q->to_ns, st, err);
     }
     return KAP_OK;
 }
@@ -69,8 +69,8 @@ static enum kap_status open_reading(const struct kap_past_query *q, struct readi
 static void close_reading(struct reading *r)
 {
     for (size_t i = 0; i < HOURS_MAX; i++)
-        kap_past_points_free(r->parts[i]);
-    for (size_t i = 0; i < r->n; i++)
+        kap_past_points_free(r->response_hours[i]);
+    for (size_t i = 0; i < r->nselects; i++)
         kap_past_select_done(&r->selects[i]);
     kap_free(r->selects);
     kap_past_log_close(r->log);
@@ -79,7 +79,7 @@ static void close_reading(struct reading *r)
 /* --- one query --- */
 
 /* A series, cut where its hours end. */
-static enum kap_status take_series(void *ctx, struct kap_block *b, struct kap_error *err)
+static enum kap_status on_series(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct reading *r = ctx;
     const struct kap_past_source *s = r->select->source;
@@ -90,70 +90,70 @@ static enum kap_status take_series(void *ctx, struct kap_block *b, struct kap_er
         for (n = 1; i + n < b->n && span(r->first_ns, b->points[i + n].time_ns) / KAP_HOUR == hour; n++)
             continue;
         if (hour < HOURS_MAX)
-            kap_past_points_add_some(r->parts[hour], db, rp, b, i, n);
+            kap_past_points_add_some(r->response_hours[hour], db, rp, b, i, n);
     }
     kap_block_free(b);
     return KAP_OK;
 }
 
-static void drop_parts(struct reading *r)
+static void reset_response(struct reading *r)
 {
     for (size_t i = 0; i < HOURS_MAX; i++) {
-        kap_past_points_free(r->parts[i]);
-        r->parts[i] = kap_past_points_new();
+        kap_past_points_free(r->response_hours[i]);
+        r->response_hours[i] = kap_past_points_new();
     }
 }
 
 /* All hours that r->width_ns has; where that is too much for InfluxDB, in halves. */
-static enum kap_status ask_in_parts(struct reading *r, int64_t from_ns, int64_t to_ns, struct kap_error *err)
+static enum kap_status query_in_parts(struct reading *r, int64_t from_ns, int64_t to_ns, struct kap_error *err)
 {
     int64_t at_ns = from_ns, step_ns = to_ns - from_ns;
-    drop_parts(r);
+    reset_response(r);
     while (at_ns < to_ns) {
         const int64_t end_ns = KAP_MIN(at_ns + step_ns, to_ns);
-        bool again;
-        const enum kap_status st = kap_past_select_range(r->select, at_ns, end_ns, take_series, r, &again, err);
-        if (st == KAP_OK && !again) {
+        bool must_repeat;
+        const enum kap_status st = kap_past_select_range(r->select, at_ns, end_ns, on_series, r, &must_repeat, err);
+        if (st == KAP_OK && !must_repeat) {
             at_ns = end_ns;
             continue;
         }
-        if (st != KAP_OK && (!is_too_much(err) || step_ns <= KAP_MINUTE))
-            return kap_past_select_blame(r->select, at_ns, end_ns, st, err);
+        if (st != KAP_OK && (!is_query_too_large(err) || step_ns <= KAP_MINUTE))
+            return kap_past_select_wrap_error(r->select, at_ns, end_ns, st, err);
         if (st != KAP_OK) {
             step_ns /= 2;
             r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
         }
         at_ns = from_ns; /* series of the part that failed are there already */
-        drop_parts(r);
+        reset_response(r);
     }
     return KAP_OK;
 }
 
 /* --- hours --- */
 
-static bool is_settled(const struct kap_past_query *q, int64_t hour_ns)
+static bool is_cacheable(const struct kap_past_query *q, int64_t hour_ns)
 {
-    return q->folder && hour_ns + KAP_HOUR + SETTLED_NS <= q->now_ns;
+    return q->cache_folder && hour_ns + KAP_HOUR + SETTLED_NS <= q->now_ns;
 }
 
 /* The limit is applied on the way, as a backtest may be stopped at any moment. */
-static void keep(struct reading *r, int64_t hour_ns, const struct kap_past_points *points)
+static void cache_hour(struct reading *r, int64_t hour_ns, const struct kap_past_points *points)
 {
-    r->saved_bytes += kap_hour_cache_save(r->q.folder, kap_buf_str(&r->select->key), hour_ns, points);
+    r->saved_bytes += kap_hour_cache_save(r->q.cache_folder, kap_buf_str(&r->select->key), hour_ns, points);
     if (r->saved_bytes <= r->q.cache_bytes / 10)
         return;
-    kap_hour_cache_limit(r->q.folder, r->q.cache_bytes);
+    kap_hour_cache_limit(r->q.cache_folder, r->q.cache_bytes);
     r->saved_bytes = 0;
 }
 
 static enum kap_status fetch_hours(struct reading *r, size_t first, size_t end, struct kap_error *err)
 {
-    KAP_TRY(ask_in_parts(r, KAP_MAX(r->first_ns + (int64_t)first * KAP_HOUR, r->begin_ns),
-                         KAP_MIN(r->first_ns + (int64_t)end * KAP_HOUR, r->end_ns), err));
+    KAP_TRY(query_in_parts(r, KAP_MAX(r->first_ns + (int64_t)first * KAP_HOUR, r->begin_ns),
+                           KAP_MIN(r->first_ns + (int64_t)end * KAP_HOUR, r->end_ns), err));
     for (size_t i = first; i < end; i++) {
-        if (is_settled(&r->q, r->first_ns + (int64_t)i * KAP_HOUR))
-            keep(r, r->first_ns + (int64_t)i * KAP_HOUR, r->parts[i]);
-        kap_past_points_move(r->hours[i], r->parts[i]);
+        if (is_cacheable(&r->q, r->first_ns + (int64_t)i * KAP_HOUR))
+            cache_hour(r, r->first_ns + (int64_t)i * KAP_HOUR, r->response_hours[i]);
+        kap_past_points_move(r->hours[i], r->response_hours[i]);
     }
     return KAP_OK;
 }
@@ -162,8 +162,8 @@ static bool load_cached(struct reading *r, size_t i)
 {
     const struct kap_past_source *s = r->select->source;
     const int64_t hour_ns = r->first_ns + (int64_t)i * KAP_HOUR;
-    return !r->q.refresh && is_settled(&r->q, hour_ns) &&
-           kap_hour_cache_load(r->q.folder, kap_buf_str(&r->select->key), hour_ns, kap_sym(s->db), kap_sym(s->rp),
+    return !r->q.refresh && is_cacheable(&r->q, hour_ns) &&
+           kap_hour_cache_load(r->q.cache_folder, kap_buf_str(&r->select->key), hour_ns, kap_sym(s->db), kap_sym(s->rp),
                                r->hours[i]);
 }
 
@@ -190,15 +190,15 @@ static enum kap_status load_hours(struct reading *r, size_t n, uint64_t *ret_poi
     kap_past_log_hours(r->log, r->first_ns, r->hours, n);
     for (size_t i = 0; i < n; i++)
         logged[i] = kap_past_points_count(r->hours[i]);
-    for (size_t i = 0; i < r->n; i++) {
+    for (size_t i = 0; i < r->nselects; i++) {
         r->select = &r->selects[i];
         KAP_TRY(load_source(r, n, err));
     }
     for (size_t i = 0; i < n; i++) /* where both have points, they are mostly the same */
         *ret_points += KAP_MAX(logged[i], kap_past_points_count(r->hours[i]) - logged[i]);
-    if (*ret_points > POINTS_MANY)
+    if (*ret_points > TARGET_POINTS)
         r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
-    else if (*ret_points > 0 && *ret_points < POINTS_MANY / 2)
+    else if (*ret_points > 0 && *ret_points < TARGET_POINTS / 2)
         r->width_ns = KAP_MIN(r->width_ns * 2, DAY_NS);
     return KAP_OK;
 }
@@ -230,17 +230,18 @@ static enum kap_status note_extent(void *ctx, struct kap_block *b, struct kap_er
 
 /* Lowers *next_ns to the time of the first point from at_ns on. Where InfluxDB refuses the range, its halves are searched.
  * A day that it still refuses has points. */
-static enum kap_status seek_source(struct kap_past_select *s, int64_t at_ns, int64_t *next_ns, struct kap_error *err)
+static enum kap_status find_next_in_source(struct kap_past_select *s, int64_t at_ns, int64_t *next_ns,
+                                           struct kap_error *err)
 {
     uint64_t step_ns = span(at_ns, *next_ns);
     while (at_ns < *next_ns) {
         step_ns = KAP_MIN(step_ns, span(at_ns, *next_ns));
         const int64_t end_ns = (int64_t)((uint64_t)at_ns + step_ns);
         struct extent e = { at_ns, end_ns, end_ns, at_ns - 1 };
-        const enum kap_status st = kap_past_select_some(s, at_ns, end_ns, "ORDER BY time ASC LIMIT 1", note_extent, &e,
-                                                        err);
-        if (st != KAP_OK && !is_too_much(err))
-            return kap_past_select_blame(s, at_ns, end_ns, st, err);
+        const enum kap_status st = kap_past_select_with_clauses(s, at_ns, end_ns, "ORDER BY time ASC LIMIT 1",
+                                                                note_extent, &e, err);
+        if (st != KAP_OK && !is_query_too_large(err))
+            return kap_past_select_wrap_error(s, at_ns, end_ns, st, err);
         if (st != KAP_OK && step_ns > DAY_NS) {
             step_ns /= 2;
         } else if (st == KAP_OK && e.first_ns == end_ns) {
@@ -254,12 +255,12 @@ static enum kap_status seek_source(struct kap_past_select *s, int64_t at_ns, int
 }
 
 /* *ret: the time of the next point of any source; the end of the range if there is none. */
-static enum kap_status seek(struct reading *r, int64_t at_ns, int64_t *ret, struct kap_error *err)
+static enum kap_status find_next_point(struct reading *r, int64_t at_ns, int64_t *ret, struct kap_error *err)
 {
     int64_t first_ns, last_ns;
     *ret = kap_past_log_extent(r->log, at_ns, r->q.to_ns, &first_ns, &last_ns) ? first_ns : r->q.to_ns;
-    for (size_t i = 0; i < r->n && at_ns < *ret; i++)
-        KAP_TRY(seek_source(&r->selects[i], at_ns, ret, err));
+    for (size_t i = 0; i < r->nselects && at_ns < *ret; i++)
+        KAP_TRY(find_next_in_source(&r->selects[i], at_ns, ret, err));
     return KAP_OK;
 }
 
@@ -270,9 +271,9 @@ static void trim_end(struct reading *r)
     int64_t first_ns, last_ns;
     if (kap_past_log_extent(r->log, e.from_ns, e.to_ns, &first_ns, &last_ns))
         e.last_ns = last_ns;
-    for (size_t i = 0; i < r->n; i++)
-        if (kap_past_select_some(&r->selects[i], e.from_ns, e.to_ns, "ORDER BY time DESC LIMIT 1", note_extent, &e,
-                                 NULL) != KAP_OK)
+    for (size_t i = 0; i < r->nselects; i++)
+        if (kap_past_select_with_clauses(&r->selects[i], e.from_ns, e.to_ns, "ORDER BY time DESC LIMIT 1", note_extent,
+                                         &e, NULL) != KAP_OK)
             return;
     if (e.last_ns >= r->first_ns)
         r->q.to_ns = e.last_ns + 1;
@@ -281,37 +282,38 @@ static void trim_end(struct reading *r)
 /* --- the limit of points --- */
 
 /* As many as there are if the rest of the range is like the hours that were just read. */
-static double estimate(const struct reading *r, int64_t end_ns, uint64_t loaded)
+static double estimate_total_points(const struct reading *r, int64_t end_ns, uint64_t loaded)
 {
     const double rest = end_ns < r->q.to_ns ? (double)span(end_ns, r->q.to_ns) : 0;
     return (double)(r->points + loaded) + (double)loaded * rest / (double)(end_ns - r->first_ns);
 }
 
 /* A few points are no basis for an estimate. */
-static bool is_too_long(const struct reading *r, int64_t end_ns, uint64_t loaded)
+static bool exceeds_point_limit(const struct reading *r, int64_t end_ns, uint64_t loaded)
 {
     const uint64_t most = r->q.max_points, seen = r->points + loaded;
-    return most && (seen > most || (seen >= most / 50 && estimate(r, end_ns, loaded) > 1.2 * (double)most));
+    return most &&
+           (seen > most || (seen >= most / 50 && estimate_total_points(r, end_ns, loaded) > 1.2 * (double)most));
 }
 
-static enum kap_status check_amount(struct reading *r, int64_t end_ns, uint64_t loaded, struct kap_error *err)
+static enum kap_status check_point_limit(struct reading *r, int64_t end_ns, uint64_t loaded, struct kap_error *err)
 {
-    if (!is_too_long(r, end_ns, loaded))
+    if (!exceeds_point_limit(r, end_ns, loaded))
         return KAP_OK;
     trim_end(r);
-    if (!is_too_long(r, end_ns, loaded))
+    if (!exceeds_point_limit(r, end_ns, loaded))
         return KAP_OK;
     const double fitting_ns = 0.9 * (double)r->q.max_points * (double)(end_ns - r->first_ns) / (double)loaded;
     const double most_ns = KAP_MIN(0.8 * (double)span(r->q.from_ns, r->q.to_ns), (double)EDGE_NS / 2);
     if (r->q.fitting_from_ns)
         *r->q.fitting_from_ns = r->q.to_ns - (int64_t)KAP_MIN(fitting_ns, most_ns);
     return kap_fail(err, KAP_ELIMIT, "the range has about %.0f million points, and %.0f million are the limit",
-                    estimate(r, end_ns, loaded) / 1e6, (double)r->q.max_points / 1e6);
+                    estimate_total_points(r, end_ns, loaded) / 1e6, (double)r->q.max_points / 1e6);
 }
 
 /* --- the whole range --- */
 
-static enum kap_status hand_out(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status pass_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     struct reading *r = ctx;
     if (p->time_ns < r->q.from_ns || p->time_ns >= r->q.to_ns)
@@ -324,9 +326,9 @@ static enum kap_status read_window(struct reading *r, size_t n, uint64_t *ret_po
 {
     KAP_TRY(load_hours(r, n, ret_points, err));
     if (*ret_points)
-        KAP_TRY(check_amount(r, r->first_ns + (int64_t)n * KAP_HOUR, *ret_points, err));
+        KAP_TRY(check_point_limit(r, r->first_ns + (int64_t)n * KAP_HOUR, *ret_points, err));
     for (size_t i = 0; i < n; i++) {
-        KAP_TRY(kap_past_points_each(r->hours[i], hand_out, r, err));
+        KAP_TRY(kap_past_points_each(r->hours[i], pass_point, r, err));
         if (r->q.progress)
             r->q.progress(r->q.ctx, KAP_MIN(r->first_ns + (int64_t)(i + 1) * KAP_HOUR, r->q.to_ns), r->points);
         if (r->q.cancel && atomic_load(r->q.cancel))
@@ -338,10 +340,10 @@ static enum kap_status read_window(struct reading *r, size_t n, uint64_t *ret_po
 static enum kap_status read_range(struct reading *r, struct kap_error *err)
 {
     const struct kap_past_query *q = &r->q;
-    const int64_t last_ns = hour_of(q->to_ns - 1);
-    r->first_ns = hour_of(q->from_ns);
-    r->begin_ns = is_settled(q, r->first_ns) ? r->first_ns : q->from_ns;
-    r->end_ns = is_settled(q, last_ns) ? last_ns + KAP_HOUR : q->to_ns;
+    const int64_t last_ns = floor_to_hour(q->to_ns - 1);
+    r->first_ns = floor_to_hour(q->from_ns);
+    r->begin_ns = is_cacheable(q, r->first_ns) ? r->first_ns : q->from_ns;
+    r->end_ns = is_cacheable(q, last_ns) ? last_ns + KAP_HOUR : q->to_ns;
     while (r->first_ns < q->to_ns) {
         const size_t n = (size_t)KAP_MIN((span(r->first_ns, q->to_ns) - 1) / KAP_HOUR + 1,
                                          (uint64_t)(r->width_ns / KAP_HOUR));
@@ -353,8 +355,8 @@ static enum kap_status read_range(struct reading *r, struct kap_error *err)
         if (loaded || r->first_ns >= q->to_ns || span(r->first_ns, q->to_ns) <= (uint64_t)r->width_ns)
             continue;
         int64_t next_ns;
-        KAP_TRY(seek(r, r->first_ns, &next_ns, err));
-        r->first_ns = next_ns < q->to_ns ? hour_of(next_ns) : next_ns;
+        KAP_TRY(find_next_point(r, r->first_ns, &next_ns, err));
+        r->first_ns = next_ns < q->to_ns ? floor_to_hour(next_ns) : next_ns;
     }
     return KAP_OK;
 }
@@ -371,13 +373,13 @@ enum kap_status kap_past_read(const struct kap_past_query *q, kap_past_fn fn, vo
     return st;
 }
 
-enum kap_status kap_past_any(const struct kap_past_query *q, bool *ret, struct kap_error *err)
+enum kap_status kap_past_has_points(const struct kap_past_query *q, bool *ret, struct kap_error *err)
 {
     struct reading r;
     int64_t next_ns = 0;
     enum kap_status st = open_reading(q, &r, err);
     if (st == KAP_OK)
-        st = seek(&r, r.q.from_ns, &next_ns, err);
+        st = find_next_point(&r, r.q.from_ns, &next_ns, err);
     *ret = st == KAP_OK && next_ns < r.q.to_ns;
     close_reading(&r);
     return st;
@@ -400,11 +402,11 @@ enum kap_status kap_past_interval(const struct kap_past_query *q, int64_t *ret, 
     struct reading r;
     enum kap_status st = open_reading(q, &r, err);
     *ret = kap_past_log_interval(r.log);
-    for (size_t i = 0; st == KAP_OK && i < r.n; i++) {
-        st = kap_past_select_some(&r.selects[i], r.q.from_ns, r.q.to_ns, "GROUP BY * ORDER BY time DESC LIMIT 2",
-                                  note_interval, ret, err);
+    for (size_t i = 0; st == KAP_OK && i < r.nselects; i++) {
+        st = kap_past_select_with_clauses(&r.selects[i], r.q.from_ns, r.q.to_ns,
+                                          "GROUP BY * ORDER BY time DESC LIMIT 2", note_interval, ret, err);
         if (st != KAP_OK)
-            (void)kap_past_select_blame(&r.selects[i], r.q.from_ns, r.q.to_ns, st, err);
+            (void)kap_past_select_wrap_error(&r.selects[i], r.q.from_ns, r.q.to_ns, st, err);
     }
     close_reading(&r);
     return st;

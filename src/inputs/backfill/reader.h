@@ -19,7 +19,7 @@ struct kap_expr; /* lang/lambda/expr.h */
 
 struct kap_past_filter { /* the condition of a from() node */
     const struct kap_expr *where;
-    bool shows_time; /* points that it drops advance the time of nodes below */
+    bool advances_time; /* points that it drops advance the time of nodes below */
 };
 
 struct kap_past_source {
@@ -42,7 +42,7 @@ struct kap_past_query {
     uint64_t max_points;        /* 0: no limit */
     int64_t *fitting_from_ns;   /* gets a beginning with which the range should have fewer points; may be NULL */
     uint64_t sample_points;     /* read with all fields at least (inputs/backfill/select.h); 0: 100,000 */
-    const char *folder;         /* of the cache; NULL: there is none */
+    const char *cache_folder;   /* of the cache; NULL: there is none */
     uint64_t cache_bytes;       /* its limit */
     bool refresh;               /* cached hours are read again */
     const _Atomic bool *cancel; /* NULL: nothing ends it */
@@ -59,6 +59,6 @@ enum kap_status kap_past_read(const struct kap_past_query *q, kap_past_fn fn, vo
 enum kap_status kap_past_interval(const struct kap_past_query *q, int64_t *ret, struct kap_error *err);
 
 /* Whether the range has a point. If InfluxDB refuses to search it, the result is true. */
-enum kap_status kap_past_any(const struct kap_past_query *q, bool *ret, struct kap_error *err);
+enum kap_status kap_past_has_points(const struct kap_past_query *q, bool *ret, struct kap_error *err);
 
 #endif

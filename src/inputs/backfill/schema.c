@@ -18,7 +18,7 @@ struct kap_past_schema {
     struct kap_map *measurements;
 };
 
-static struct field *find(const struct measurement *m, const struct kap_sym *name)
+static struct field *find_field(const struct measurement *m, const struct kap_sym *name)
 {
     for (size_t i = 0; i < m->n; i++)
         if (m->v[i].name == name)
@@ -28,7 +28,7 @@ static struct field *find(const struct measurement *m, const struct kap_sym *nam
 
 static void add_field(struct measurement *m, const struct kap_sym *name, struct kap_str type)
 {
-    struct field *f = find(m, name);
+    struct field *f = find_field(m, name);
     if (!f) {
         KAP_GROW(m->v, m->cap, m->n + 1);
         f = &m->v[m->n++];
@@ -38,7 +38,7 @@ static void add_field(struct measurement *m, const struct kap_sym *name, struct 
     f->is_integer |= kap_str_is(type, "integer") || kap_str_is(type, "unsigned");
 }
 
-static enum kap_status take(void *ctx, struct kap_block *b, struct kap_error *err)
+static enum kap_status on_field_keys(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     const struct kap_past_schema *s = ctx;
     const struct kap_sym *key = kap_sym_c("fieldKey"), *type = kap_sym_c("fieldType");
@@ -48,9 +48,10 @@ static enum kap_status take(void *ctx, struct kap_block *b, struct kap_error *er
         kap_map_put(s->measurements, kap_sym_str(b->name), m);
     }
     for (size_t i = 0; i < b->n; i++) {
-        const struct kap_value *name = kap_point_field(&b->points[i], key), *is = kap_point_field(&b->points[i], type);
+        const struct kap_value *name = kap_point_field(&b->points[i], key),
+                               *field_type = kap_point_field(&b->points[i], type);
         if (name && name->type == KAP_STRING)
-            add_field(m, kap_sym(name->s), is && is->type == KAP_STRING ? is->s : KAP_STR(""));
+            add_field(m, kap_sym(name->s), field_type && field_type->type == KAP_STRING ? field_type->s : KAP_STR(""));
     }
     kap_block_free(b);
     return KAP_OK;
@@ -78,9 +79,10 @@ static void write_with_database(const struct kap_past_source *s, struct kap_buf 
     kap_buf_adds(b, " FROM ");
 }
 
-static enum kap_status ask(struct kap_influxdb *influxdb, const struct kap_past_source *s, const _Atomic bool *cancel,
-                           void (*write)(const struct kap_past_source *s, struct kap_buf *b),
-                           struct kap_past_schema *to, struct kap_error *err)
+static enum kap_status query_field_keys(struct kap_influxdb *influxdb, const struct kap_past_source *s,
+                                        const _Atomic bool *cancel,
+                                        void (*write)(const struct kap_past_source *s, struct kap_buf *b),
+                                        struct kap_past_schema *to, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_adds(&text, "SHOW FIELD KEYS ON ");
@@ -90,16 +92,16 @@ static enum kap_status ask(struct kap_influxdb *influxdb, const struct kap_past_
     else
         kap_buf_adds(&text, "/.*/");
     const struct kap_influxdb_query q = { .cluster = s->cluster, .text = kap_buf_str(&text), .cancel = cancel };
-    return kap_influxdb_query(influxdb, &q, take, to, err);
+    return kap_influxdb_query(influxdb, &q, on_field_keys, to, err);
 }
 
-static bool refuses_policy(const struct kap_error *why)
+static bool is_policy_refused(const struct kap_error *why)
 {
     return strstr(why->msg, "retention policy in from clause") != NULL;
 }
 
 /* InfluxDB 3 looks for the database first, and may only have the one of the policy. */
-static bool lacks_database(const struct kap_error *why)
+static bool is_database_missing(const struct kap_error *why)
 {
     return strstr(why->msg, "not found") || strstr(why->msg, "Cannot retrieve database");
 }
@@ -110,11 +112,11 @@ enum kap_status kap_past_schema_read(struct kap_influxdb *influxdb, const struct
     struct kap_past_schema *schema = KAP_NEW(struct kap_past_schema);
     struct kap_error why = { 0 };
     schema->measurements = kap_map_new();
-    enum kap_status st = ask(influxdb, s, cancel, write_with_policy, schema, &why);
-    if (st != KAP_OK && s->rp.n && refuses_policy(&why))
-        st = ask(influxdb, s, cancel, write_with_database, schema, &why);
-    else if (st != KAP_OK && s->rp.n && lacks_database(&why) &&
-             ask(influxdb, s, cancel, write_with_database, schema, NULL) == KAP_OK)
+    enum kap_status st = query_field_keys(influxdb, s, cancel, write_with_policy, schema, &why);
+    if (st != KAP_OK && s->rp.n && is_policy_refused(&why))
+        st = query_field_keys(influxdb, s, cancel, write_with_database, schema, &why);
+    else if (st != KAP_OK && s->rp.n && is_database_missing(&why) &&
+             query_field_keys(influxdb, s, cancel, write_with_database, schema, NULL) == KAP_OK)
         st = KAP_OK;
     if (st != KAP_OK) {
         kap_past_schema_free(schema);
@@ -142,7 +144,7 @@ bool kap_past_schema_has(const struct kap_past_schema *s, struct kap_str field)
     const struct kap_sym *name = kap_sym(field);
     void *m;
     for (size_t i = 0; kap_map_next(s->measurements, &i, NULL, &m);)
-        if (find(m, name))
+        if (find_field(m, name))
             return true;
     return false;
 }

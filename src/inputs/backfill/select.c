@@ -8,7 +8,7 @@
 
 /* --- life --- */
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
@@ -19,14 +19,14 @@ static void choose_fields(struct kap_past_select *s)
     for (size_t i = 0; i < s->source->nfields; i++)
         if (kap_past_schema_has(s->schema, kap_sym_str(s->source->fields[i])))
             s->fields[s->nfields++] = s->source->fields[i];
-    qsort((void *)s->fields, s->nfields, sizeof *s->fields, by_name);
+    qsort((void *)s->fields, s->nfields, sizeof *s->fields, compare_names);
 }
 
 static void write_key(struct kap_past_select *s)
 {
-    const struct kap_past_source *of = s->source;
-    const struct kap_str parts[] = { of->db, of->rp, of->measurement, kap_buf_str(&s->condition) };
-    kap_influxdb_identity(s->q->influxdb, of->cluster, &s->key);
+    const struct kap_past_source *source = s->source;
+    const struct kap_str parts[] = { source->db, source->rp, source->measurement, kap_buf_str(&s->condition) };
+    kap_influxdb_add_identity(s->q->influxdb, source->cluster, &s->key);
     for (size_t i = 0; i < KAP_COUNT(parts); i++)
         kap_buf_addf(&s->key, "\n%zu %.*s", parts[i].n, KAP_STR_ARG(parts[i]));
     for (size_t i = 0; i < s->nfields; i++)
@@ -52,15 +52,15 @@ void kap_past_select_done(struct kap_past_select *s)
     kap_buf_done(&s->key);
 }
 
-enum kap_status kap_past_select_blame(const struct kap_past_select *s, int64_t from_ns, int64_t to_ns,
-                                      enum kap_status st, struct kap_error *err)
+enum kap_status kap_past_select_wrap_error(const struct kap_past_select *s, int64_t from_ns, int64_t to_ns,
+                                           enum kap_status st, struct kap_error *err)
 {
-    const struct kap_past_source *of = s->source;
+    const struct kap_past_source *source = s->source;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (!kap_influxdb_name(s->q->influxdb, of->cluster, &text))
+    if (!kap_influxdb_resolve_name(s->q->influxdb, source->cluster, &text))
         return st; /* the message says that there is no such InfluxDB */
-    kap_buf_addf(&text, ": %.*s.%.*s.%.*s from ", KAP_STR_ARG(of->db), KAP_STR_ARG(of->rp),
-                 KAP_STR_ARG(of->measurement.n ? of->measurement : KAP_STR("*")));
+    kap_buf_addf(&text, ": %.*s.%.*s.%.*s from ", KAP_STR_ARG(source->db), KAP_STR_ARG(source->rp),
+                 KAP_STR_ARG(source->measurement.n ? source->measurement : KAP_STR("*")));
     kap_time_format(&text, from_ns, KAP_STR("2006-01-02T15:04:05Z"));
     kap_buf_adds(&text, " to ");
     kap_time_format(&text, to_ns, KAP_STR("2006-01-02T15:04:05Z"));
@@ -70,46 +70,48 @@ enum kap_status kap_past_select_blame(const struct kap_past_select *s, int64_t f
 
 /* --- queries --- */
 
-static enum kap_status ask(const struct kap_past_select *s, const char *columns, int64_t from_ns, int64_t to_ns,
-                           const char *end, kap_result_fn fn, void *ctx, struct kap_error *err)
+static enum kap_status run_query(const struct kap_past_select *s, const char *columns, int64_t from_ns, int64_t to_ns,
+                                 const char *end, kap_result_fn fn, void *ctx, struct kap_error *err)
 {
-    const struct kap_past_source *of = s->source;
+    const struct kap_past_source *source = s->source;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addf(&b, "SELECT %s FROM ", columns);
-    kap_influxdb_quote(&b, of->db);
+    kap_influxdb_quote(&b, source->db);
     kap_buf_addc(&b, '.');
-    if (of->rp.n)
-        kap_influxdb_quote(&b, of->rp);
+    if (source->rp.n)
+        kap_influxdb_quote(&b, source->rp);
     kap_buf_addc(&b, '.');
-    if (of->measurement.n)
-        kap_influxdb_quote(&b, of->measurement);
+    if (source->measurement.n)
+        kap_influxdb_quote(&b, source->measurement);
     else
         kap_buf_adds(&b, "/.*/");
     kap_buf_addf(&b, " WHERE time >= %lld AND time < %lld", (long long)from_ns, (long long)to_ns);
     if (s->condition.n)
         kap_buf_addf(&b, " AND %s", s->condition.p);
     kap_buf_addf(&b, "%s%s", *end ? " " : "", end);
-    const struct kap_influxdb_query q = {
-        .cluster = of->cluster, .text = kap_buf_str(&b), .keep_types = true, .has_schema = true, .cancel = s->q->cancel
-    };
+    const struct kap_influxdb_query q = { .cluster = source->cluster,
+                                          .text = kap_buf_str(&b),
+                                          .keep_types = true,
+                                          .has_schema = true,
+                                          .cancel = s->q->cancel };
     return kap_influxdb_query(s->q->influxdb, &q, fn, ctx, err);
 }
 
-enum kap_status kap_past_select_some(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, const char *end,
-                                     kap_result_fn fn, void *ctx, struct kap_error *err)
+enum kap_status kap_past_select_with_clauses(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, const char *end,
+                                             kap_result_fn fn, void *ctx, struct kap_error *err)
 {
-    return ask(s, "*", from_ns, to_ns, end, fn, ctx, err);
+    return run_query(s, "*", from_ns, to_ns, end, fn, ctx, err);
 }
 
-struct taking {
+struct range_query {
     struct kap_past_select *s;
     kap_result_fn fn;
     void *ctx;
     uint64_t points;
-    bool differs; /* a count is not that of the points */
+    bool has_count_mismatch; /* a count is not that of the points */
 };
 
-static bool is_needed(const struct kap_past_select *s, const struct kap_sym *name)
+static bool is_field_needed(const struct kap_past_select *s, const struct kap_sym *name)
 {
     for (size_t i = 0; i < s->nfields; i++)
         if (s->fields[i] == name)
@@ -123,16 +125,16 @@ static void drop_fields(struct kap_past_select *s, struct kap_point *p)
     struct kap_field *fields = (struct kap_field *)(uintptr_t)p->fields; /* the block's own */
     uint32_t n = 0;
     for (uint32_t i = 0; i < p->nfields; i++)
-        if (is_needed(s, fields[i].key))
+        if (is_field_needed(s, fields[i].key))
             fields[n++] = fields[i];
     s->is_sparse |= n == 0;
-    s->complete += n > 0;
+    s->ncomplete += n > 0;
     p->nfields = KAP_MAX(n, 1U);
 }
 
-static enum kap_status take_series(void *ctx, struct kap_block *b, struct kap_error *err)
+static enum kap_status on_series(void *ctx, struct kap_block *b, struct kap_error *err)
 {
-    struct taking *t = ctx;
+    struct range_query *t = ctx;
     for (size_t i = 0; t->s->nfields && i < b->n; i++)
         drop_fields(t->s, &b->points[i]);
     kap_past_schema_apply(t->s->schema, b);
@@ -140,13 +142,13 @@ static enum kap_status take_series(void *ctx, struct kap_block *b, struct kap_er
     return t->fn(t->ctx, b, err);
 }
 
-static enum kap_status take_counts(void *ctx, struct kap_block *b, struct kap_error *err)
+static enum kap_status on_counts(void *ctx, struct kap_block *b, struct kap_error *err)
 {
-    struct taking *t = ctx;
+    struct range_query *t = ctx;
     for (size_t i = 0; i < b->n; i++) {
         for (uint32_t k = 0; k < b->points[i].nfields; k++) {
             const struct kap_value *v = &b->points[i].fields[k].v;
-            t->differs |= v->type != KAP_INT || (v->i != 0 && (uint64_t)v->i != t->points);
+            t->has_count_mismatch |= v->type != KAP_INT || (v->i != 0 && (uint64_t)v->i != t->points);
         }
     }
     kap_block_free(b);
@@ -154,21 +156,21 @@ static enum kap_status take_counts(void *ctx, struct kap_block *b, struct kap_er
 }
 
 enum kap_status kap_past_select_range(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, kap_result_fn fn,
-                                      void *ctx, bool *again, struct kap_error *err)
+                                      void *ctx, bool *must_repeat, struct kap_error *err)
 {
-    struct taking t = { .s = s, .fn = fn, .ctx = ctx };
+    struct range_query t = { .s = s, .fn = fn, .ctx = ctx };
     const uint64_t sample = s->q->sample_points ? s->q->sample_points : SAMPLE_POINTS;
-    *again = false;
-    if (s->is_sparse || s->complete < sample || s->source->measurement.n == 0)
-        return ask(s, "*", from_ns, to_ns, "GROUP BY *", take_series, &t, err);
+    *must_repeat = false;
+    if (s->is_sparse || s->ncomplete < sample || s->source->measurement.n == 0)
+        return run_query(s, "*", from_ns, to_ns, "GROUP BY *", on_series, &t, err);
     KAP_AUTO_BUF struct kap_buf columns = { 0 };
     for (size_t i = 0; i < s->nfields; i++) {
         kap_buf_adds(&columns, i ? "," : "");
         kap_influxdb_quote(&columns, kap_sym_str(s->fields[i]));
         kap_buf_adds(&columns, "::field");
     }
-    KAP_TRY(ask(s, columns.p, from_ns, to_ns, "GROUP BY *", take_series, &t, err));
-    KAP_TRY(ask(s, "count(*)", from_ns, to_ns, "", take_counts, &t, err));
-    *again = s->is_sparse = t.differs;
+    KAP_TRY(run_query(s, columns.p, from_ns, to_ns, "GROUP BY *", on_series, &t, err));
+    KAP_TRY(run_query(s, "count(*)", from_ns, to_ns, "", on_counts, &t, err));
+    *must_repeat = s->is_sparse = t.has_count_mismatch;
     return KAP_OK;
 }

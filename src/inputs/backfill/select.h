@@ -19,7 +19,7 @@ struct kap_past_select {
     size_t nfields;                /* 0: all */
     struct kap_buf condition;      /* on tags; empty: none */
     struct kap_buf key;            /* all that determines the points, for the cache */
-    uint64_t complete;             /* points that had a needed field */
+    uint64_t ncomplete;            /* points that had a needed field */
     bool is_sparse;                /* points without one exist, or may exist */
 };
 
@@ -29,12 +29,12 @@ enum kap_status kap_past_select_open(const struct kap_past_query *q, const struc
 void kap_past_select_done(struct kap_past_select *s);
 /* Calls fn for each series. *again: points may be missing, so the caller discards them and repeats the call. */
 enum kap_status kap_past_select_range(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, kap_result_fn fn,
-                                      void *ctx, bool *again, struct kap_error *err);
+                                      void *ctx, bool *must_repeat, struct kap_error *err);
 /* Calls fn for each series of a query with all fields that ends with `end`: "ORDER BY time DESC LIMIT 1". */
-enum kap_status kap_past_select_some(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, const char *end,
-                                     kap_result_fn fn, void *ctx, struct kap_error *err);
+enum kap_status kap_past_select_with_clauses(struct kap_past_select *s, int64_t from_ns, int64_t to_ns, const char *end,
+                                             kap_result_fn fn, void *ctx, struct kap_error *err);
 /* Puts "InfluxDB main: d.autogen.cpu from TIME to TIME" before the message, and returns `st`. */
-enum kap_status kap_past_select_blame(const struct kap_past_select *s, int64_t from_ns, int64_t to_ns,
-                                      enum kap_status st, struct kap_error *err);
+enum kap_status kap_past_select_wrap_error(const struct kap_past_select *s, int64_t from_ns, int64_t to_ns,
+                                           enum kap_status st, struct kap_error *err);
 
 #endif

@@ -6,7 +6,7 @@
 #include "stream/runtime/plan.h"
 
 /* A source for all measurements contains each of them. */
-static bool contains(const struct kap_past_source *a, const struct kap_past_source *b)
+static bool includes_source(const struct kap_past_source *a, const struct kap_past_source *b)
 {
     return kap_str_eq(a->db, b->db) && kap_str_eq(a->rp, b->rp) &&
            (a->measurement.n == 0 || kap_str_eq(a->measurement, b->measurement));
@@ -19,7 +19,7 @@ static void drop_filters(struct kap_past_source *s)
 }
 
 /* `to` also reads the series of `from`, whose filters are freed. */
-static void merge(struct kap_past_source *to, struct kap_past_source *from)
+static void merge_filters(struct kap_past_source *to, struct kap_past_source *from)
 {
     if (from->nfilters == 0)
         drop_filters(to);
@@ -31,45 +31,45 @@ static void merge(struct kap_past_source *to, struct kap_past_source *from)
     drop_filters(from);
 }
 
-static void add(struct kap_past_sources *s, struct kap_past_source one)
+static void add_source(struct kap_past_sources *s, struct kap_past_source source)
 {
-    size_t left = 0;
+    size_t nkept = 0;
     for (size_t i = 0; i < s->n; i++) {
-        if (contains(&s->v[i], &one)) {
-            merge(&s->v[i], &one);
+        if (includes_source(&s->v[i], &source)) {
+            merge_filters(&s->v[i], &source);
             return;
         }
     }
     for (size_t i = 0; i < s->n; i++) {
-        if (contains(&one, &s->v[i]))
-            merge(&one, &s->v[i]);
+        if (includes_source(&source, &s->v[i]))
+            merge_filters(&source, &s->v[i]);
         else
-            s->v[left++] = s->v[i];
+            s->v[nkept++] = s->v[i];
     }
-    s->n = left;
+    s->n = nkept;
     KAP_GROW(s->v, s->cap, s->n + 1);
-    s->v[s->n++] = one;
+    s->v[s->n++] = source;
 }
 
-static bool accepts(struct kap_str wanted, struct kap_str name)
+static bool matches_name(struct kap_str wanted, struct kap_str name)
 {
     return wanted.n == 0 || kap_str_eq(wanted, name);
 }
 
-static void add_selection(struct kap_past_sources *s, const struct kap_from *from, bool shows_time,
+static void add_from_node(struct kap_past_sources *s, const struct kap_from *from, bool advances_time,
                           const struct kap_dbrp *dbrps, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        struct kap_past_source one = {
+        struct kap_past_source source = {
             .cluster = s->cluster, .db = dbrps[i].db, .rp = dbrps[i].rp, .measurement = from->measurement
         };
-        if (!accepts(from->database, one.db) || !accepts(from->retention_policy, one.rp))
+        if (!matches_name(from->database, source.db) || !matches_name(from->retention_policy, source.rp))
             continue;
         if (from->where && from->lateness_ns == 0) {
-            one.filters = KAP_NEW(struct kap_past_filter);
-            one.filters[one.nfilters++] = (struct kap_past_filter){ from->where, shows_time };
+            source.filters = KAP_NEW(struct kap_past_filter);
+            source.filters[source.nfilters++] = (struct kap_past_filter){ from->where, advances_time };
         }
-        add(s, one);
+        add_source(s, source);
     }
 }
 
@@ -85,14 +85,14 @@ void kap_past_sources_add(struct kap_past_sources *s, struct kap_graph *g, const
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *node = g->nodes[i];
         if (is_root(kap_stats_source(node))) /* stream|deadman() counts all points */
-            add_selection(s, &everything, false, dbrps, n);
+            add_from_node(s, &everything, false, dbrps, n);
         if (node->type != &kap_node_from)
             continue;
         const struct kap_from *from = node->config;
         kap_columns_below(node, &s->columns);
-        kap_columns_expr(&s->columns, from->where);
+        kap_columns_add_expr(&s->columns, from->where);
         if (is_root(node->parents[0])) /* one below another selects from what that has */
-            add_selection(s, from, kap_plan(node)->progress_wanted, dbrps, n);
+            add_from_node(s, from, kap_plan(node)->is_progress_wanted, dbrps, n);
     }
     for (size_t i = 0; i < s->n; i++) {
         s->v[i].fields = s->columns.names;
@@ -100,7 +100,7 @@ void kap_past_sources_add(struct kap_past_sources *s, struct kap_graph *g, const
     }
 }
 
-bool kap_past_sources_unfilter(struct kap_past_sources *s)
+bool kap_past_sources_drop_filters(struct kap_past_sources *s)
 {
     bool any = false;
     for (size_t i = 0; i < s->n; i++) {
@@ -112,7 +112,7 @@ bool kap_past_sources_unfilter(struct kap_past_sources *s)
 
 void kap_past_sources_done(struct kap_past_sources *s)
 {
-    (void)kap_past_sources_unfilter(s);
+    (void)kap_past_sources_drop_filters(s);
     kap_columns_done(&s->columns);
     kap_free(s->v);
     *s = (struct kap_past_sources){ 0 };

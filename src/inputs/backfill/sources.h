@@ -17,7 +17,7 @@ struct kap_past_sources {   /* zeroed at first */
 /* `dbrps`: what the task reads. Nothing is added when its from() nodes name other databases. */
 void kap_past_sources_add(struct kap_past_sources *s, struct kap_graph *g, const struct kap_dbrp *dbrps, size_t n);
 /* From now on all series are read. False: it was so before. */
-bool kap_past_sources_unfilter(struct kap_past_sources *s);
+bool kap_past_sources_drop_filters(struct kap_past_sources *s);
 void kap_past_sources_done(struct kap_past_sources *s);
 
 #endif

@@ -22,14 +22,14 @@ struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
     b->tasks = kap_map_new();
     kap_mutex_init(&b->lock, "batch");
     pthread_cond_init(&b->changed, NULL);
-    pthread_cond_init(&b->ended, NULL);
+    pthread_cond_init(&b->query_ended, NULL);
     batch_init_schedule(b);
     return b;
 }
 
-static void free_askers(struct asker *a)
+static void free_scheduled_queries(struct scheduled_query *a)
 {
-    for (struct asker *next; a; a = next) {
+    for (struct scheduled_query *next; a; a = next) {
         next = a->next;
         kap_batch_source_free(a->source);
         kap_graph_unref(a->graph);
@@ -39,10 +39,10 @@ static void free_askers(struct asker *a)
 }
 
 /* With the lock held. Their queries are cut off. */
-static void stop_askers(struct asker *first)
+static void stop_scheduled_queries(struct scheduled_query *first)
 {
-    for (struct asker *a = first; a; a = a->next) {
-        atomic_store(&a->stopped, true);
+    for (struct scheduled_query *a = first; a; a = a->next) {
+        atomic_store(&a->is_stopped, true);
         batch_cancel_tick(a);
         if (a->query)
             batch_dispatch_query(a->query);
@@ -53,12 +53,12 @@ static void stop_askers(struct asker *first)
 /* With the lock held, which is released while it waits for the queries. */
 static void remove_task(struct kap_batches *b, struct kap_str id)
 {
-    for (struct asker *first; (first = kap_map_del(b->tasks, id));) {
-        stop_askers(first);
-        for (const struct asker *a = first; a; a = a->next)
+    for (struct scheduled_query *first; (first = kap_map_del(b->tasks, id));) {
+        stop_scheduled_queries(first);
+        for (const struct scheduled_query *a = first; a; a = a->next)
             while (a->query)
-                kap_cond_wait(&b->ended, &b->lock);
-        free_askers(first);
+                kap_cond_wait(&b->query_ended, &b->lock);
+        free_scheduled_queries(first);
     }
 }
 
@@ -85,33 +85,33 @@ void kap_batches_free(struct kap_batches *b)
     kap_lock(&b->lock);
     b->is_halted = true;
     for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
-        stop_askers(first);
+        stop_scheduled_queries(first);
     assert(b->by_tick.n == 0);
     pthread_cond_signal(&b->changed);
-    pthread_cond_broadcast(&b->ended);
+    pthread_cond_broadcast(&b->query_ended);
     kap_unlock(&b->lock);
     batch_free_schedule(b);
     for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
-        free_askers(first);
+        free_scheduled_queries(first);
     kap_map_free(b->tasks);
     pthread_cond_destroy(&b->changed);
-    pthread_cond_destroy(&b->ended);
+    pthread_cond_destroy(&b->query_ended);
     kap_mutex_destroy(&b->lock);
     kap_free(b);
 }
 
-static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_node *node, struct kap_str id,
-                                 const struct kap_dbrp *dbrps, size_t ndbrps, struct asker **list,
-                                 struct kap_error *err)
+static enum kap_status add_scheduled_query(struct kap_batches *b, const struct kap_graph_node *node, struct kap_str id,
+                                           const struct kap_dbrp *dbrps, size_t ndbrps, struct scheduled_query **list,
+                                           struct kap_error *err)
 {
     struct kap_batch_source *source;
     KAP_TRY(kap_batch_source_new(node, b->opt.zone, &source, err));
-    struct asker *a = KAP_NEW(struct asker);
+    struct scheduled_query *a = KAP_NEW(struct scheduled_query);
     a->owner = b;
     a->source = source;
     a->graph = kap_graph_ref(node->graph);
     a->task = kap_strndup(id.p, id.n);
-    a->tick_place = SIZE_MAX;
+    a->by_tick_index = SIZE_MAX;
     a->depends_on_past = kap_graph_depends_on_past(a->graph);
     a->next = *list;
     *list = a;
@@ -119,28 +119,28 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
 }
 
 /* The earlier queries may have followed the clock of another member, which is ahead of this one. */
-static int64_t first_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past, int64_t anchor_ns,
-                          int64_t now_ns)
+static int64_t find_start_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past,
+                               int64_t anchor_ns, int64_t now_ns)
 {
     /* Release 0.2.0 kept no record of queries, and its checkpoints have no time of one. */
     if (past.is_restart && !b->opt.done_ns)
         return now_ns;
-    const int64_t done_ns = KAP_MAX(past.queried_ns, past.is_restart ? batch_find_done_before(b, id) : 0);
+    const int64_t done_ns = KAP_MAX(past.queried_ns, past.is_restart ? batch_find_previous_progress(b, id) : 0);
     const int64_t after_ns = KAP_MAX(done_ns, past.enabled_ns ? past.enabled_ns : anchor_ns);
-    return done_ns && after_ns <= now_ns + AHEAD_NS ? after_ns : now_ns;
+    return done_ns && after_ns <= now_ns + MAX_AHEAD_NS ? after_ns : now_ns;
 }
 
 /* A replica that takes the state before the first answer must make the same queries. */
-static void note_first_time(struct kap_instance *s, void *after_ns)
+static void store_start_time(struct kap_instance *s, void *after_ns)
 {
     s->queried_ns = *(const int64_t *)after_ns;
 }
 
 /* All nodes of a task are shifted alike, so that their batches can still be joined. 0: they have fixed times. */
-static int64_t find_spread(const struct asker *first)
+static int64_t find_spread(const struct scheduled_query *first)
 {
     int64_t spread_ns = 0;
-    for (const struct asker *a = first; a; a = a->next)
+    for (const struct scheduled_query *a = first; a; a = a->next)
         spread_ns = KAP_MAX(spread_ns, kap_batch_source_get_free_interval(a->source));
     return KAP_MIN(spread_ns, SPREAD_MAX_NS);
 }
@@ -152,20 +152,20 @@ static int64_t shift_anchor(struct kap_str id, int64_t run_ns, int64_t spread_ns
     return kap_time_truncate(run_ns - step_ns, spread_ns) + step_ns;
 }
 
-static enum kap_status add_task(struct kap_batches *b, struct asker *first, int64_t run_ns, struct kap_batch_past past,
-                                struct kap_error *err)
+static enum kap_status add_task(struct kap_batches *b, struct scheduled_query *first, int64_t run_ns,
+                                struct kap_batch_past past, struct kap_error *err)
 {
     const struct kap_str id = kap_str(first->task);
     const int64_t now_ns = kap_clock_wall(b->opt.clock), spread_ns = past.is_spread ? find_spread(first) : 0;
-    int64_t after_ns = first_time(b, id, past, run_ns, now_ns);
+    int64_t after_ns = find_start_time(b, id, past, run_ns, now_ns);
     /* The first tick may follow the start at once. A replica that starts a moment later must not leave it out. */
-    if (!past.queried_ns && !past.is_restart && llabs(now_ns - run_ns) < KAP_MIN(spread_ns, AHEAD_NS))
+    if (!past.queried_ns && !past.is_restart && llabs(now_ns - run_ns) < KAP_MIN(spread_ns, MAX_AHEAD_NS))
         after_ns = run_ns;
     /* In Kapacitor a task that is enabled for a moment, as for a replay, makes no query. */
     const int64_t enabled_ns = past.enabled_ns ? past.enabled_ns : run_ns;
-    if (spread_ns && enabled_ns <= now_ns + AHEAD_NS)
+    if (spread_ns && enabled_ns <= now_ns + MAX_AHEAD_NS)
         after_ns = KAP_MAX(after_ns, enabled_ns + spread_ns / 3);
-    (void)kap_engine_with_task(b->opt.engine, id, note_first_time, &after_ns, NULL);
+    (void)kap_engine_with_task(b->opt.engine, id, store_start_time, &after_ns, NULL);
     kap_lock(&b->lock);
     const enum kap_status st = batch_start_threads(b, err);
     if (st != KAP_OK) {
@@ -174,7 +174,7 @@ static enum kap_status add_task(struct kap_batches *b, struct asker *first, int6
     }
     remove_task(b, id);
     kap_map_put(b->tasks, id, first);
-    for (struct asker *a = first; a; a = a->next) {
+    for (struct scheduled_query *a = first; a; a = a->next) {
         a->first = first;
         a->run_ns = run_ns;
         a->anchor_ns = spread_ns ? shift_anchor(id, run_ns, spread_ns) : run_ns;
@@ -196,15 +196,15 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
                                   const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
                                   struct kap_batch_past past, struct kap_error *err)
 {
-    struct asker *list = NULL;
+    struct scheduled_query *list = NULL;
     enum kap_status st = KAP_OK;
     for (size_t i = 0; st == KAP_OK && i < graph->n; i++)
-        if (kap_batch_source_is(graph->nodes[i]))
-            st = add_asker(b, graph->nodes[i], id, dbrps, ndbrps, &list, err);
+        if (kap_batch_source_is_query_node(graph->nodes[i]))
+            st = add_scheduled_query(b, graph->nodes[i], id, dbrps, ndbrps, &list, err);
     if (st == KAP_OK && list)
         st = add_task(b, list, anchor_ns, past, err);
     if (st != KAP_OK)
-        free_askers(list);
+        free_scheduled_queries(list);
     return st;
 }
 

@@ -21,17 +21,18 @@ struct kap_batches_options {
     const struct kap_clock *clock;
     const struct kap_tz *zone; /* of cron schedules */
     /* One replica of a task asks, and the others get its answer: see cluster/side_effects/shared_calls.h. NULL: each asks. */
-    struct kap_shared_call *(*begin_once)(void *ctx, const struct kap_shared_call_spec *work,
-                                          void (*is_ready)(void *arg), void *arg);
-    enum kap_shared_call_outcome (*finish_once)(struct kap_shared_call *call, const struct kap_shared_call_spec *work,
-                                                struct kap_shared_call_result *ret);
-    void *once_ctx;
+    struct kap_shared_call *(*begin_shared_call)(void *ctx, const struct kap_shared_call_spec *work,
+                                                 void (*is_ready)(void *arg), void *arg);
+    enum kap_shared_call_outcome (*finish_shared_call)(struct kap_shared_call *call,
+                                                       const struct kap_shared_call_spec *work,
+                                                       struct kap_shared_call_result *ret);
+    void *shared_call_ctx;
     /* The previous process has made its queries up to this tick, except for those that `unanswered` lists. 0: not known. */
     int64_t done_ns;
-    struct kap_str unanswered; /* the ID of a task and a tick for each one, in the forms of base/data/binary.h */
+    struct kap_str unfinished; /* the ID of a task and a tick for each one, in the forms of base/data/binary.h */
     /* The same for the next process. `time_ns` dates the report by the engine's clock. May be NULL. */
-    void (*done)(void *ctx, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered);
-    void *done_ctx;
+    void (*report_progress)(void *ctx, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered);
+    void *progress_ctx;
     void (*store_events)(void *ctx); /* waits until the events so far are delivered or stored; may be NULL */
     /* Asks for a checkpoint of a task whose later results depend on its latest answer. Neither the input log nor a repeated query
      * would bring that answer back after a crash. Must not wait; may be NULL. */
@@ -55,7 +56,7 @@ struct kap_batch_past { /* zeros: the task begins with the next tick */
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
                                   const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
                                   struct kap_batch_past past, struct kap_error *err);
-/* Before all tasks are stopped: begins no more queries, and calls `done` for the last time. A later call would not list the
+/* Before all tasks are stopped: begins no more queries, and calls `report_progress` for the last time. A later call would not list the
  * queries that were cut off. The caller stores the events. */
 void kap_batches_halt(struct kap_batches *b);
 /* Waits for its queries that are under way, which are cut off. Nothing happens for an unknown one. */

@@ -11,23 +11,23 @@
 #include "inputs/batch/source.h"
 #include "inputs/batch/store.h"
 
-#define AHEAD_NS KAP_MINUTE /* An answered tick that lies further in the future came from a wrong clock. */
+#define MAX_AHEAD_NS KAP_MINUTE /* An answered tick that lies further in the future came from a wrong clock. */
 
 struct store {
     char *name; /* with its kind: "InfluxDB main" */
-    struct kap_store_gate gate;
+    struct kap_store_limiter limiter;
     struct kap_heap ready; /* askers that wait for the gate. One that has failed is due anew, so probes take turns. */
-    char *failure;         /* the text of the latest one */
+    char *last_error;      /* the text of the latest one */
     struct kap_prometheus *prometheus; /* NULL: it is an InfluxDB */
     int64_t recovered_ns;              /* the end of its latest outage; 0: it had none */
     /* What the latest review has found: */
     size_t waiting, late;
-    const struct asker *oldest; /* of the late ones; valid during the review */
+    const struct scheduled_query *oldest; /* of the late ones; valid during the review */
     struct store *next;
 };
 
 /* A query node of a running task. While it is busy, only the thread of its query changes it. */
-struct asker {
+struct scheduled_query {
     struct kap_batches *owner;
     char *task;
     struct kap_graph *graph;
@@ -36,8 +36,8 @@ struct asker {
     int64_t tick_ns;        /* what is asked for next */
     int64_t due_ns;         /* when */
     struct kap_heap *queue; /* the schedule, or `ready` of its store. NULL: it is busy, or has no further tick */
-    size_t place;           /* in `queue` */
-    size_t tick_place;      /* in kap_batches.by_tick; SIZE_MAX: not in it */
+    size_t queue_index;     /* in `queue` */
+    size_t by_tick_index;   /* in kap_batches.by_tick; SIZE_MAX: not in it */
     struct store *store;    /* NULL: it has not been due yet */
     struct kap_store_attempts attempts;
     unsigned set_backs;        /* of the clock, that it has followed */
@@ -45,25 +45,25 @@ struct asker {
     struct batch_query *query; /* that is under way; NULL: it is not busy */
     bool depends_on_past;
     bool follows_downtime; /* The cluster has not run for a while, and the store may not have either. */
-    _Atomic bool stopped;
-    struct asker *first, *next; /* those of one task, which are stopped together */
+    _Atomic bool is_stopped;
+    struct scheduled_query *first, *next; /* those of one task, which are stopped together */
 };
 
 struct kap_batches {
     struct kap_batches_options opt;
     const struct kap_clock *input_clock; /* the engine's */
     pthread_t watcher;
-    struct kap_pool *pool;  /* runs the queries. It and the watcher begin with the first batch task. */
-    kap_mutex lock;         /* Protects all below, the stores and the askers. */
-    pthread_cond_t changed; /* wakes the watcher */
-    pthread_cond_t ended;   /* a query of a stopped task has ended, or all queries are halted */
-    struct kap_map *tasks;  /* the first asker of each */
+    struct kap_pool *pool;      /* runs the queries. It and the watcher begin with the first batch task. */
+    kap_mutex lock;             /* Protects all below, the stores and the askers. */
+    pthread_cond_t changed;     /* wakes the watcher */
+    pthread_cond_t query_ended; /* a query of a stopped task has ended, or all queries are halted */
+    struct kap_map *tasks;      /* the first asker of each */
     struct kap_heap schedule, by_tick;
     struct store *stores;
     struct kap_batches_stats stats;
-    int64_t wakes_ns, review_ns; /* when the watcher wakes next, and reviews the stores; monotonic */
-    int64_t highest_ns;          /* of the clock, since it was set back */
-    int64_t was_highest_ns;      /* when the clock was last near that time; monotonic */
+    int64_t next_wake_ns, next_check_ns; /* when the watcher wakes next, and reviews the stores; monotonic */
+    int64_t highest_ns;                  /* of the clock, since it was set back */
+    int64_t was_highest_ns;              /* when the clock was last near that time; monotonic */
     unsigned set_backs;
     int64_t done_ns;   /* the latest tick that has had its answer */
     size_t unreported; /* answers since `done` was called */
@@ -73,11 +73,11 @@ struct kap_batches {
 /* --- query.c --- */
 
 struct batch_query {
-    struct asker *asker;
+    struct scheduled_query *scheduled;
     int64_t tick_ns;
-    uint64_t left_out;            /* ticks before this one */
-    int64_t doubt_until_ns;       /* see kap_instance.doubt_until_ns */
-    bool is_blamed;               /* A failure is the fault of the query, and not of the store. */
+    uint64_t skipped_ticks;       /* ticks before this one */
+    int64_t incomplete_until_ns;  /* see kap_instance.incomplete_until_ns */
+    bool is_at_fault;             /* A failure is the fault of the query, and not of the store. */
     struct kap_shared_call *call; /* NULL: each replica asks */
     _Atomic bool has_thread;
     struct kap_error err; /* This and the rest are results. */
@@ -93,18 +93,18 @@ void batch_make_query(struct batch_query *q); /* without the lock */
 void batch_init_schedule(struct kap_batches *b);
 enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err); /* unless they run */
 void batch_free_schedule(struct kap_batches *b);                                   /* after a halt, without the lock */
-void batch_plan_tick(struct asker *a, int64_t after_ns);
-void batch_cancel_tick(struct asker *a);
+void batch_plan_tick(struct scheduled_query *a, int64_t after_ns);
+void batch_cancel_tick(struct scheduled_query *a);
 void batch_dispatch_query(void *query); /* Gives it a thread, unless it has one. Needs no lock. */
 /* Visits the askers whose tick is not after `until_ns`. The others cost nothing. */
-void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns, void (*fn)(const struct asker *a, void *ctx),
-                       void *ctx);
+void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns,
+                       void (*fn)(const struct scheduled_query *a, void *ctx), void *ctx);
 
 /* --- progress.c; with the lock held --- */
 
-void batch_report_answer(struct kap_batches *b); /* releases the lock meanwhile */
+void batch_report_completion(struct kap_batches *b); /* releases the lock meanwhile */
 void batch_report_at_once(struct kap_batches *b);
 /* The time up to which the previous process has made the queries of a task. Needs no lock. */
-int64_t batch_find_done_before(const struct kap_batches *b, struct kap_str id);
+int64_t batch_find_previous_progress(const struct kap_batches *b, struct kap_str id);
 
 #endif

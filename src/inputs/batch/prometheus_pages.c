@@ -10,14 +10,14 @@ struct kap_prometheus_pages {
     struct kap_prometheus_result page;
     size_t *next;             /* for each series of the page: its first point that was not read */
     int64_t next_ns, last_ns; /* the ticks that the page still has */
-    int64_t ticks;            /* of a page; 1: instant queries are sent */
+    int64_t page_ticks;       /* of a page; 1: instant queries are sent */
 };
 
 struct kap_prometheus_pages *kap_prometheus_pages_new(const struct kap_prometheus_store *store)
 {
     struct kap_prometheus_pages *p = KAP_NEW(struct kap_prometheus_pages);
     p->client = kap_prometheus_new(store);
-    p->ticks = PAGE_TICKS;
+    p->page_ticks = PAGE_TICKS;
     return p;
 }
 
@@ -37,7 +37,7 @@ void kap_prometheus_pages_free(struct kap_prometheus_pages *p)
 }
 
 /* The query frontends of Thanos and Mimir may move the steps to multiples of their length. */
-static bool has_steps_of(const struct kap_prometheus_result *page, const struct kap_prometheus_query *q)
+static bool has_requested_steps(const struct kap_prometheus_result *page, const struct kap_prometheus_query *q)
 {
     for (size_t i = 0; i < page->n; i++)
         for (size_t k = 0; k < page->series[i]->n; k++) {
@@ -55,10 +55,10 @@ static void fetch_page(struct kap_prometheus_pages *p, struct kap_prometheus_que
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct kap_error ignored;
     const int64_t steps = KAP_MAX(q.end_ns - q.time_ns, 0) / q.step_ns;
-    for (drop_page(p); p->ticks > 1; p->ticks /= SHRINK_FACTOR) {
-        p->last_ns = q.end_ns = q.time_ns + KAP_MIN(steps, p->ticks - 1) * q.step_ns;
+    for (drop_page(p); p->page_ticks > 1; p->page_ticks /= SHRINK_FACTOR) {
+        p->last_ns = q.end_ns = q.time_ns + KAP_MIN(steps, p->page_ticks - 1) * q.step_ns;
         if (kap_prometheus_run_query(p->client, &q, &body, &p->page, &ignored) == KAP_OK &&
-            has_steps_of(&p->page, &q)) {
+            has_requested_steps(&p->page, &q)) {
             p->next = KAP_ARRAY(size_t, p->page.n + 1);
             return;
         }
@@ -66,7 +66,7 @@ static void fetch_page(struct kap_prometheus_pages *p, struct kap_prometheus_que
     }
 }
 
-static void cut_tick(struct kap_prometheus_pages *p, int64_t time_ns, struct kap_prometheus_result *ret)
+static void extract_tick(struct kap_prometheus_pages *p, int64_t time_ns, struct kap_prometheus_result *ret)
 {
     *ret = (struct kap_prometheus_result){ .series = KAP_ARRAY(struct kap_block *, p->page.n + 1) };
     for (size_t i = 0; i < p->page.n; i++) {
@@ -88,12 +88,12 @@ enum kap_status kap_prometheus_pages_read_tick(struct kap_prometheus_pages *p, c
     /* `@ start()` and `@ end()` would mean the ends of the page. */
     if (q->step_ns % KAP_MS != 0 || memmem(q->expression.p, q->expression.n, "start()", 7) ||
         memmem(q->expression.p, q->expression.n, "end()", 5))
-        p->ticks = 1;
+        p->page_ticks = 1;
     if (!p->next || tick.time_ns != p->next_ns || tick.time_ns > p->last_ns)
         fetch_page(p, tick);
     p->next_ns = tick.time_ns + q->step_ns;
     if (p->next) {
-        cut_tick(p, tick.time_ns, ret);
+        extract_tick(p, tick.time_ns, ret);
         return KAP_OK;
     }
     tick.step_ns = 0;

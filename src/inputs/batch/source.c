@@ -34,25 +34,25 @@ enum { LATE_TICKS = 10, DAY_S = 86400 };
 /* A batch is dated by its rows, not by its query. */
 static bool has_own_times(const struct kap_batch_source *s)
 {
-    return s->flux || (s->query && kap_influxql_grouped_by_time(s->influxql));
+    return s->flux || (s->query && kap_influxql_is_grouped_by_time(s->influxql));
 }
 
-bool kap_batch_source_is(const struct kap_graph_node *node)
+bool kap_batch_source_is_query_node(const struct kap_graph_node *node)
 {
     return node->type == &kap_node_query || node->type == &kap_node_query_flux || node->type == &kap_node_query_prom;
 }
 
-const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, size_t *ret_n)
+const struct kap_graph_node **kap_batch_source_list_nodes(const struct kap_graph *g, size_t *ret_n)
 {
     const struct kap_graph_node **nodes = kap_graph_sorted(g);
     *ret_n = 0;
     for (size_t i = 0; i < g->n; i++)
-        if (kap_batch_source_is(nodes[i]))
+        if (kap_batch_source_is_query_node(nodes[i]))
             nodes[(*ret_n)++] = nodes[i];
     return nodes;
 }
 
-static enum kap_status open_query(struct kap_batch_source *s, struct kap_error *err)
+static enum kap_status init_influxql(struct kap_batch_source *s, struct kap_error *err)
 {
     const struct kap_query *q = s->query = s->node->config;
     s->every_ns = q->every_ns;
@@ -66,7 +66,7 @@ static enum kap_status open_query(struct kap_batch_source *s, struct kap_error *
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
 
-static enum kap_status open_flux(struct kap_batch_source *s, struct kap_error *err)
+static enum kap_status init_flux(struct kap_batch_source *s, struct kap_error *err)
 {
     const struct kap_query_flux *q = s->flux = s->node->config;
     s->every_ns = q->every_ns;
@@ -76,7 +76,7 @@ static enum kap_status open_flux(struct kap_batch_source *s, struct kap_error *e
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
 
-static enum kap_status open_prom(struct kap_batch_source *s, struct kap_error *err)
+static enum kap_status init_prom(struct kap_batch_source *s, struct kap_error *err)
 {
     s->prom = s->node->config;
     s->every_ns = kap_query_prom_get_interval(s->node);
@@ -92,9 +92,9 @@ enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const st
     struct kap_batch_source *s = KAP_NEW(struct kap_batch_source);
     s->node = node;
     s->zone = zone;
-    const enum kap_status st = node->type == &kap_node_query        ? open_query(s, err)
-                               : node->type == &kap_node_query_prom ? open_prom(s, err)
-                                                                    : open_flux(s, err);
+    const enum kap_status st = node->type == &kap_node_query        ? init_influxql(s, err)
+                               : node->type == &kap_node_query_prom ? init_prom(s, err)
+                                                                    : init_flux(s, err);
     if (st != KAP_OK) {
         kap_batch_source_free(s);
         return st;
@@ -114,7 +114,7 @@ void kap_batch_source_free(struct kap_batch_source *s)
     kap_free(s);
 }
 
-void kap_batch_source_in_past(struct kap_batch_source *s)
+void kap_batch_source_set_past(struct kap_batch_source *s)
 {
     s->is_past = true;
 }
@@ -135,7 +135,7 @@ enum kap_status kap_batch_source_check_dbrps(const struct kap_batch_source *s, c
     return s->query ? kap_query_check_dbrps(s->influxql, dbrps, n, err) : KAP_OK;
 }
 
-bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns)
+bool kap_batch_source_next_past_tick(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns)
 {
     if (s->cron)
         return kap_cron_next(s->cron, s->zone, after_ns, ret_ns);
@@ -146,7 +146,8 @@ bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, i
     return *ret_ns > after_ns;
 }
 
-bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns, int64_t *ret_ns)
+bool kap_batch_source_next_live_tick(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns,
+                                     int64_t *ret_ns)
 {
     if (s->cron)
         return kap_cron_next(s->cron, s->zone, after_ns, ret_ns);
@@ -161,30 +162,31 @@ bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, i
 }
 
 /* The ticks of cron have no fixed distance, so they are counted. */
-static int64_t catch_up_cron(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *left_out)
+static int64_t catch_up_cron(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *ret_skipped)
 {
     int64_t latest_ns[LATE_TICKS] = { due_ns }, tick_ns = due_ns; /* a ring */
-    for (uint64_t n = 1; latest_ns[*left_out % LATE_TICKS] < now_ns - LATE_NS; n++) {
+    for (uint64_t n = 1; latest_ns[*ret_skipped % LATE_TICKS] < now_ns - LATE_NS; n++) {
         if (!kap_cron_next(s->cron, s->zone, tick_ns, &tick_ns) || tick_ns > now_ns)
             break;
         latest_ns[n % LATE_TICKS] = tick_ns;
-        *left_out += n >= LATE_TICKS;
+        *ret_skipped += n >= LATE_TICKS;
     }
-    return latest_ns[*left_out % LATE_TICKS];
+    return latest_ns[*ret_skipped % LATE_TICKS];
 }
 
-int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *left_out)
+int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns,
+                                  uint64_t *ret_skipped)
 {
     int64_t ticks_ns;
-    *left_out = 0;
+    *ret_skipped = 0;
     if (s->cron)
-        return catch_up_cron(s, due_ns, now_ns, left_out);
+        return catch_up_cron(s, due_ns, now_ns, ret_skipped);
     if (__builtin_mul_overflow(s->every_ns, LATE_TICKS, &ticks_ns))
         return due_ns;
     const int64_t oldest_ns = now_ns - KAP_MAX(ticks_ns, LATE_NS);
     if (due_ns < oldest_ns)
-        *left_out = (uint64_t)((oldest_ns - due_ns - 1) / s->every_ns + 1);
-    return due_ns + (int64_t)*left_out * s->every_ns;
+        *ret_skipped = (uint64_t)((oldest_ns - due_ns - 1) / s->every_ns + 1);
+    return due_ns + (int64_t)*ret_skipped * s->every_ns;
 }
 
 /* For a fixed time of day, offset and period count on the clocks of the schedule, so that each range begins where an
@@ -221,14 +223,14 @@ static struct range find_range(const struct kap_batch_source *s, int64_t tick_ns
 int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns)
 {
     int64_t next_ns;
-    if (has_own_times(s) || !kap_batch_source_due(s, anchor_ns, tick_ns, &next_ns))
+    if (has_own_times(s) || !kap_batch_source_next_live_tick(s, anchor_ns, tick_ns, &next_ns))
         next_ns = tick_ns;
     const struct range r = find_range(s, next_ns);
     /* `trickle` subtracts the period to get the oldest point to come, also before a day of 25 hours. */
     return s->counts_days ? KAP_MIN(r.stop_ns, r.start_ns + s->query->period_ns) : r.stop_ns;
 }
 
-int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out)
+int64_t kap_batch_source_write_query(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out)
 {
     const struct range r = find_range(s, tick_ns);
     if (s->query && s->is_past)
@@ -269,7 +271,7 @@ bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_i
                                        ? ((const struct kap_query *)node->config)->cluster
                                        : ((const struct kap_query_flux *)node->config)->cluster;
     kap_buf_adds(out, "InfluxDB ");
-    const bool exists = kap_influxdb_name(db, cluster, out);
+    const bool exists = kap_influxdb_resolve_name(db, cluster, out);
     if (!exists)
         kap_buf_add(out, cluster);
     return exists;
@@ -290,8 +292,8 @@ static enum kap_status pass_series(struct kap_prometheus_result *r, int64_t time
 }
 
 /* The copy has the end of the doubt, and then the store's text. */
-static enum kap_status ask_prometheus(struct kap_batch_source *s, int64_t tick_ns, struct kap_batch_request *request,
-                                      kap_result_fn fn, void *ctx, struct kap_error *err)
+static enum kap_status query_prometheus(struct kap_batch_source *s, int64_t tick_ns, struct kap_batch_request *request,
+                                        kap_result_fn fn, void *ctx, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct kap_prometheus_query q = { s->prom->text, tick_ns - s->offset_ns, .cancel = request->cancel };
@@ -307,20 +309,20 @@ static enum kap_status ask_prometheus(struct kap_batch_source *s, int64_t tick_n
     request->is_unavailable = st == KAP_EIO;
     KAP_TRY(st);
     if (request->copy) {
-        kap_add_i64(request->copy, request->doubt_until_ns);
+        kap_add_i64(request->copy, request->incomplete_until_ns);
         kap_buf_add(request->copy, kap_buf_str(&body));
     }
     return pass_series(&result, q.time_ns, fn, ctx, err);
 }
 
-enum kap_status kap_batch_source_ask(struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
-                                     struct kap_batch_request *request, kap_result_fn fn, void *ctx,
-                                     struct kap_error *err)
+enum kap_status kap_batch_source_run_query(struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
+                                           struct kap_batch_request *request, kap_result_fn fn, void *ctx,
+                                           struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (s->prom)
-        return ask_prometheus(s, tick_ns, request, fn, ctx, err);
-    const int64_t stop_ns = kap_batch_source_text(s, tick_ns, &text);
+        return query_prometheus(s, tick_ns, request, fn, ctx, err);
+    const int64_t stop_ns = kap_batch_source_write_query(s, tick_ns, &text);
     const int64_t interval_ns = kap_batch_source_get_interval(s, tick_ns);
     if (s->flux)
         return kap_influxdb_query_flux(db,
@@ -332,7 +334,7 @@ enum kap_status kap_batch_source_ask(struct kap_batch_source *s, struct kap_infl
                                                                     .cancel = request->cancel,
                                                                     .interval_ns = interval_ns,
                                                                     .is_unavailable = &request->is_unavailable,
-                                                                    .copy = request->copy },
+                                                                    .response_copy = request->copy },
                                        fn, ctx, err);
     return kap_influxdb_query(db,
                               &(struct kap_influxdb_query){ .cluster = s->query->cluster,
@@ -341,34 +343,35 @@ enum kap_status kap_batch_source_ask(struct kap_batch_source *s, struct kap_infl
                                                             .cancel = request->cancel,
                                                             .interval_ns = interval_ns,
                                                             .is_unavailable = &request->is_unavailable,
-                                                            .copy = request->copy },
+                                                            .response_copy = request->copy },
                               fn, ctx, err);
 }
 
-static enum kap_status read_flux(struct kap_str answer, kap_result_fn fn, void *ctx, struct kap_error *err)
+static enum kap_status read_flux(struct kap_str response, kap_result_fn fn, void *ctx, struct kap_error *err)
 {
     struct kap_flux *f = kap_flux_new(fn, ctx);
-    enum kap_status st = kap_flux_feed(f, answer, err);
+    enum kap_status st = kap_flux_feed(f, response, err);
     if (st == KAP_OK)
         st = kap_flux_end(f, err);
     kap_flux_free(f);
     return st;
 }
 
-enum kap_status kap_batch_source_read(const struct kap_batch_source *s, int64_t tick_ns, struct kap_str answer,
-                                      int64_t *ret_doubt_until_ns, kap_result_fn fn, void *ctx, struct kap_error *err)
+enum kap_status kap_batch_source_read_response(const struct kap_batch_source *s, int64_t tick_ns,
+                                               struct kap_str response, int64_t *ret_incomplete_until_ns,
+                                               kap_result_fn fn, void *ctx, struct kap_error *err)
 {
     if (s->prom) {
-        struct kap_reader copy = { .in = answer };
+        struct kap_reader copy = { .in = response };
         struct kap_prometheus_result result;
-        *ret_doubt_until_ns = kap_get_i64(&copy, "time");
+        *ret_incomplete_until_ns = kap_get_i64(&copy, "time");
         KAP_TRY(kap_prometheus_read_result(copy.in, &result, err));
         return pass_series(&result, tick_ns - s->offset_ns, fn, ctx, err);
     }
     if (s->flux)
-        return read_flux(answer, fn, ctx, err);
+        return read_flux(response, fn, ctx, err);
     struct kap_result *r = kap_result_new(s->query->group_by.by_name, fn, ctx);
-    enum kap_status st = kap_result_feed(r, answer, err);
+    enum kap_status st = kap_result_feed(r, response, err);
     if (st == KAP_OK)
         st = kap_result_end(r, err);
     kap_result_free(r);
@@ -380,7 +383,7 @@ int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns)
     return s->flux ? tick_ns : find_range(s, tick_ns).stop_ns;
 }
 
-void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block)
+void kap_batch_source_set_block_time(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block)
 {
     if (block->has_time && has_own_times(s))
         return;

@@ -13,7 +13,7 @@ enum {
     LONE_FAILURES = 3,   /* put the blame on the query */
 };
 
-static bool is_paused(const struct kap_store_gate *g)
+static bool is_paused(const struct kap_store_limiter *g)
 {
     return g->failing >= FAILING_QUERIES;
 }
@@ -26,28 +26,28 @@ int64_t kap_store_get_pause(unsigned failures)
     return KAP_MIN(pause_ns, PAUSE_MAX_NS);
 }
 
-bool kap_store_blames_query(const struct kap_store_attempts *q)
+bool kap_store_is_query_at_fault(const struct kap_store_attempts *q)
 {
     return q->lone_failures >= LONE_FAILURES;
 }
 
-int64_t kap_store_get_opening(const struct kap_store_gate *g)
+int64_t kap_store_get_next_start(const struct kap_store_limiter *g)
 {
     if (g->running == KAP_STORE_QUERIES || (is_paused(g) && g->has_probe))
         return INT64_MAX;
     return is_paused(g) ? g->probe_ns : 0;
 }
 
-void kap_store_begin_query(struct kap_store_gate *g, struct kap_store_attempts *q, int64_t now_ns)
+void kap_store_begin_query(struct kap_store_limiter *g, struct kap_store_attempts *q, int64_t now_ns)
 {
-    assert(kap_store_get_opening(g) <= now_ns);
+    assert(kap_store_get_next_start(g) <= now_ns);
     g->running++;
     q->began_ns = now_ns;
     q->is_probe = is_paused(g);
     g->has_probe |= q->is_probe;
 }
 
-void kap_store_forget_failures(struct kap_store_gate *g)
+void kap_store_forget_failures(struct kap_store_limiter *g)
 {
     g->failing = 0;
     g->is_down = false;
@@ -55,14 +55,14 @@ void kap_store_forget_failures(struct kap_store_gate *g)
 }
 
 /* A pause counts from the beginning of the query, so a time-out is followed by the next probe at once. */
-static void note_failure(struct kap_store_gate *g, struct kap_store_attempts *q)
+static void note_failure(struct kap_store_limiter *g, struct kap_store_attempts *q)
 {
-    const bool is_lone = q->failures == 0 || q->answers_at_failure != g->answers;
-    g->yields = true;
+    const bool is_lone = q->failures == 0 || q->responses_at_failure != g->responses;
+    g->should_yield = true;
     q->failures++;
     q->lone_failures += is_lone;
-    q->answers_at_failure = g->answers;
-    if (!kap_store_blames_query(q)) {
+    q->responses_at_failure = g->responses;
+    if (!kap_store_is_query_at_fault(q)) {
         g->failed_ns = g->failing ? g->failed_ns : q->began_ns;
         g->is_down |= q->began_ns - g->failed_ns >= PAUSE_MIN_NS;
         g->failing += is_lone;
@@ -71,7 +71,7 @@ static void note_failure(struct kap_store_gate *g, struct kap_store_attempts *q)
     g->probe_ns = KAP_MAX(g->probe_ns, q->began_ns + kap_store_get_pause(g->failed_probes + 1));
 }
 
-void kap_store_end_query(struct kap_store_gate *g, struct kap_store_attempts *q, enum kap_store_outcome outcome)
+void kap_store_end_query(struct kap_store_limiter *g, struct kap_store_attempts *q, enum kap_store_outcome outcome)
 {
     assert(g->running > 0);
     g->running--;
@@ -80,8 +80,8 @@ void kap_store_end_query(struct kap_store_gate *g, struct kap_store_attempts *q,
         note_failure(g, q);
     if (outcome == KAP_STORE_FAILED || outcome == KAP_STORE_CANCELLED)
         return;
-    g->yields &= outcome == KAP_STORE_ANSWERED_ELSEWHERE;
-    g->answers++;
+    g->should_yield &= outcome == KAP_STORE_RESPONDED_ELSEWHERE;
+    g->responses++;
     kap_store_forget_failures(g);
     *q = (struct kap_store_attempts){ 0 };
 }

@@ -45,7 +45,7 @@ struct kap_consumer {
 
     struct kap_timer prober;
     unsigned probes;
-    size_t turn; /* of the suspects */
+    size_t next_suspect; /* of the suspects */
     _Atomic bool has_suspects, is_closing;
     kap_mutex lock; /* Protects the next one, and the probes of the fetches. */
     struct kap_error probe_failure;
@@ -93,7 +93,7 @@ static void note_brokers(struct kap_consumer *c, const struct rd_kafka_metadata_
     }
 }
 
-static enum kap_status count_partitions(struct kap_consumer *c, struct kap_error *err)
+static enum kap_status refresh_metadata(struct kap_consumer *c, struct kap_error *err)
 {
     const struct rd_kafka_metadata *m = NULL;
     rd_kafka_resp_err_t error = rd_kafka_metadata(c->client.rk, 0, c->topic, &m, REQUEST_MS);
@@ -137,7 +137,7 @@ static void probe_ends(struct kap_consumer *c, const struct fetch *suspect)
 static void probe_suspects(struct kap_consumer *c)
 {
     for (size_t left = c->n; left > 0; left--) {
-        const struct fetch *f = &c->fetches[c->turn++ % c->n];
+        const struct fetch *f = &c->fetches[c->next_suspect++ % c->n];
         if (f->is_suspect)
             probe_ends(c, f);
         if (f->is_suspect)
@@ -154,7 +154,7 @@ static int64_t probe_topic(void *consumer)
     probe_ends(c, NULL);
     probe_suspects(c);
     if (++c->probes % PROBES_PER_COUNT == 0 && !c->is_closing)
-        (void)count_partitions(c, &err);
+        (void)refresh_metadata(c, &err);
     const int64_t left_ns = next_ns - kap_clock_mono(&kap_clock_system);
     return KAP_MAX(left_ns, 0);
 }
@@ -166,7 +166,7 @@ int kap_consumer_count_partitions(const struct kap_consumer *c)
 
 /* ---- offsets ---- */
 
-static size_t count_unplaced(const struct kap_consumer *c)
+static size_t count_without_offset(const struct kap_consumer *c)
 {
     size_t n = 0;
     for (size_t i = 0; i < c->n; i++)
@@ -174,7 +174,7 @@ static size_t count_unplaced(const struct kap_consumer *c)
     return n;
 }
 
-static enum kap_status place_at_committed(struct kap_consumer *c, struct kap_error *err)
+static enum kap_status start_at_committed(struct kap_consumer *c, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
     if (check_list(c, rd_kafka_committed(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
@@ -185,7 +185,7 @@ static enum kap_status place_at_committed(struct kap_consumer *c, struct kap_err
     return KAP_OK;
 }
 
-static enum kap_status place_at_ends(struct kap_consumer *c, struct kap_error *err)
+static enum kap_status start_at_ends(struct kap_consumer *c, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_END);
     if (check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
@@ -195,15 +195,15 @@ static enum kap_status place_at_ends(struct kap_consumer *c, struct kap_error *e
     return KAP_OK;
 }
 
-static enum kap_status place_partitions(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
-                                        struct kap_error *err)
+static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
+                                            struct kap_error *err)
 {
     for (size_t i = 0; i < c->n; i++)
         c->partitions[i].next = kap_offsets_find(offsets, c->partitions[i].id);
-    if (count_unplaced(c) > 0)
-        KAP_TRY(place_at_committed(c, err));
-    if (count_unplaced(c) == c->n && floor.n == 0)
-        KAP_TRY(place_at_ends(c, err));
+    if (count_without_offset(c) > 0)
+        KAP_TRY(start_at_committed(c, err));
+    if (count_without_offset(c) == c->n && floor.n == 0)
+        KAP_TRY(start_at_ends(c, err));
     for (size_t i = 0; i < c->n; i++) { /* A partition that was added later begins at 0. */
         const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
         const int64_t next = KAP_MAX(c->partitions[i].next, least);
@@ -354,20 +354,20 @@ static enum kap_status check_partition(struct kap_consumer *c, size_t i, struct 
 enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_lag *ret, struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    const struct kap_partition *last = c->partitions;
+    const struct kap_partition *slowest = c->partitions;
     ret->messages = 0;
     for (const struct kap_partition *p = c->partitions; p < c->partitions + c->n; p++) {
         ret->messages += KAP_MAX(p->latest.end - p->next, 0);
-        if (p->complete_ns < last->complete_ns)
-            last = p;
+        if (p->complete_ns < slowest->complete_ns)
+            slowest = p;
     }
-    ret->ns = now_ns - KAP_MAX(last->complete_ns, c->started_ns);
+    ret->ns = now_ns - KAP_MAX(slowest->complete_ns, c->started_ns);
     for (size_t i = 0; i < c->n; i++)
         KAP_TRY(check_partition(c, i, err));
-    if (kap_partition_is_current(last, now_ns))
+    if (kap_partition_is_current(slowest, now_ns))
         return KAP_OK;
     return kap_fail(err, KAP_ELIMIT, "%lld messages wait, those of partition %d for %lld s", (long long)ret->messages,
-                    last->id, (long long)(ret->ns / KAP_S));
+                    slowest->id, (long long)(ret->ns / KAP_S));
 }
 
 /* ---- life ---- */
@@ -427,13 +427,13 @@ enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct
 enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                    struct kap_error *err)
 {
-    KAP_TRY(count_partitions(c, err));
+    KAP_TRY(refresh_metadata(c, err));
     if (c->reported_partitions != c->opts.partitions)
         return kap_fail(err, KAP_ESTATE, "the partitions are being assigned");
     if (c->n == 0)
         return kap_fail(err, KAP_EINVAL, "the topic has %d partitions, so cell %lld gets none", c->opts.partitions,
                         (long long)c->opts.config->cell);
-    KAP_TRY(place_partitions(c, offsets, floor, err));
+    KAP_TRY(choose_start_offsets(c, offsets, floor, err));
     for (size_t i = 0; i < c->n; i++)
         start_fetch(c, i);
     c->started_ns = kap_clock_mono(&kap_clock_system);

@@ -40,16 +40,16 @@ static bool expects_message(const struct kap_partition *p, int64_t now_ns)
 struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t n, int64_t now_ns)
 {
     struct kap_partition *oldest = NULL;
-    bool waits = false;
+    bool must_wait = false;
     for (struct kap_partition *p = v; p < v + n; p++)
         if (p->has_head && (!oldest || p->head_ns < oldest->head_ns))
             oldest = p;
     for (struct kap_partition *p = v; p < v + n; p++) {
         if (!expects_message(p, now_ns))
-            p->blocks_ns = 0;
-        else if (oldest && !p->blocks_ns)
-            p->blocks_ns = now_ns;
-        waits |= p->blocks_ns && now_ns - p->blocks_ns < KAP_PARTITION_WAIT_NS;
+            p->blocking_since_ns = 0;
+        else if (oldest && !p->blocking_since_ns)
+            p->blocking_since_ns = now_ns;
+        must_wait |= p->blocking_since_ns && now_ns - p->blocking_since_ns < KAP_PARTITION_WAIT_NS;
     }
-    return waits ? NULL : oldest;
+    return must_wait ? NULL : oldest;
 }

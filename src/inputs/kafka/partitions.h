@@ -25,8 +25,8 @@ struct kap_partition { /* zeroed at first */
     int64_t head_ns;     /* the time by which that message is merged */
 
     struct kap_probe latest, awaited;
-    int64_t complete_ns; /* the time of the latest probe whose end was reached; 0: there is none */
-    int64_t blocks_ns;   /* since when other partitions wait for it; 0: they do not */
+    int64_t complete_ns;       /* the time of the latest probe whose end was reached; 0: there is none */
+    int64_t blocking_since_ns; /* since when other partitions wait for it; 0: they do not */
 };
 
 /* `message_ns` and `wall_ns` are times of the wall clock. */

@@ -15,8 +15,8 @@
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
 
-#define GATHER_NS (100 * KAP_MS) /* after a batch that is not full */
-#define ROOM_NS (10 * KAP_MS)    /* between two looks at the queues of the workers */
+#define GATHER_NS (100 * KAP_MS)    /* after a batch that is not full */
+#define SPACE_POLL_NS (10 * KAP_MS) /* between two looks at the queues of the workers */
 #define RETRY_NS KAP_S
 #define COMMIT_NS (5 * KAP_S)
 #define ANNOUNCE_NS (5 * KAP_S)
@@ -28,7 +28,7 @@ struct kap_kafka_reader {
     char *name, *bookmark_name;
     uint64_t name_hash;
     pthread_t thread;
-    bool runs;
+    bool is_running;
     _Atomic bool is_stopping, is_reading;
     _Atomic int64_t messages, skipped, lost, lag_messages, lag_ns, committed_ns;
 
@@ -38,7 +38,7 @@ struct kap_kafka_reader {
     int partitions;
     struct kap_timer committer;
     /* The offsets after this member's latest batch. If it read earlier messages again, they would count as further equal points. */
-    struct kap_buf counted;
+    struct kap_buf counted_offsets;
     int64_t counted_ns;
     int64_t announce_at_ns;
     bool has_logged_failure; /* since the consumer last started */
@@ -46,7 +46,7 @@ struct kap_kafka_reader {
 
 /* ---- reports ---- */
 
-static void report_behind(const struct kap_kafka_reader *r, const char *why)
+static void raise_lag_problem(const struct kap_kafka_reader *r, const char *why)
 {
     kap_problem_raise(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name), "the Kafka input %s is behind: %s", r->name, why);
 }
@@ -60,7 +60,7 @@ static void report_lag(struct kap_kafka_reader *r)
         (void)kap_engine_publish_control_entry(
             r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_CURRENT, kap_str(r->name) });
     } else {
-        report_behind(r, why.msg);
+        raise_lag_problem(r, why.msg);
     }
     r->lag_messages = lag.messages;
     r->lag_ns = lag.ns;
@@ -135,14 +135,14 @@ static struct kap_str find_logged_offsets(const struct kap_kafka_reader *r, stru
 }
 
 /* The tasks have all messages that were taken. Offsets also move without points: at the start, and past bad or expired messages. */
-static void note_offsets(struct kap_kafka_reader *r)
+static void record_offsets(struct kap_kafka_reader *r)
 {
     static const struct kap_line_batch no_points;
     KAP_AUTO_BUF struct kap_buf bookmark = { 0 };
-    kap_buf_reset(&r->counted);
-    kap_consumer_write_offsets(r->consumer, &r->counted);
+    kap_buf_reset(&r->counted_offsets);
+    kap_consumer_write_offsets(r->consumer, &r->counted_offsets);
     r->counted_ns = kap_clock_mono(&kap_clock_system);
-    kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&r->counted));
+    kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&r->counted_offsets));
     if (r->opts.log && r->opts.is_leading(r->opts.ctx))
         kap_input_log_add_bookmark(r->opts.log, kap_buf_str(&bookmark), 0, &no_points, false, NULL);
 }
@@ -259,8 +259,8 @@ static enum kap_status send_batch(struct batch *b, struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf offsets = { 0 }, bookmark = { 0 };
     kap_consumer_write_offsets(r->consumer, &offsets);
     kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&offsets));
-    while (!r->is_stopping && !kap_engine_has_room(r->opts.engine, b->points, NULL, NULL)) {
-        kap_sleep(ROOM_NS);
+    while (!r->is_stopping && !kap_engine_has_capacity(r->opts.engine, b->points, NULL, NULL)) {
+        kap_sleep(SPACE_POLL_NS);
         report_lag(r);
     }
     const enum kap_status st = r->opts.send(r->opts.ctx, b->points, kap_buf_str(&bookmark),
@@ -327,9 +327,9 @@ static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_err
     if (!r->consumer)
         KAP_TRY(open_consumer(r, err));
     if (kap_clock_mono(&kap_clock_system) - r->counted_ns > COUNTED_NS)
-        kap_buf_reset(&r->counted);
-    KAP_TRY(kap_consumer_start(r->consumer, find_logged_offsets(r, &list), kap_buf_str(&r->counted), err));
-    note_offsets(r);
+        kap_buf_reset(&r->counted_offsets);
+    KAP_TRY(kap_consumer_start(r->consumer, find_logged_offsets(r, &list), kap_buf_str(&r->counted_offsets), err));
+    record_offsets(r);
     kap_timer_start(&r->committer, "kafka commit", commit_offsets, r, 0);
     r->is_reading = true;
     r->has_logged_failure = false;
@@ -347,7 +347,7 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
     if (!r->is_reading && start_consumer(r, &err) != KAP_OK) {
-        report_behind(r, err.msg);
+        raise_lag_problem(r, err.msg);
         if (have_partitions_changed(r))
             return 0;
         if (!r->has_logged_failure)
@@ -358,11 +358,11 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     kap_consumer_poll_partitions(r->consumer);
     report_lag(r);
     if (read_batch(&b, &err) != KAP_OK || (b.points && send_batch(&b, &err) != KAP_OK)) {
-        report_behind(r, err.msg);
+        raise_lag_problem(r, err.msg);
         close_consumer(r); /* The next one continues at the bookmark, whether or not the cluster has this batch. */
         return RETRY_NS;
     }
-    note_offsets(r);
+    record_offsets(r);
     r->messages += b.messages;
     return is_full(&b) && !(r->opts.log && kap_input_log_is_congested(r->opts.log)) ? 0 : GATHER_NS;
 }
@@ -396,8 +396,8 @@ enum kap_status kap_kafka_reader_new(const struct kap_kafka_reader_options *opts
     r->name = kap_kafka_input_make_name(opts->config);
     r->name_hash = kap_str_hash(kap_str(r->name));
     r->bookmark_name = kap_asprintf("%s %s", r->name, opts->config->group.p);
-    r->runs = kap_thread_start(&r->thread, "kafka input", read_topic, r) == 0;
-    if (!r->runs) {
+    r->is_running = kap_thread_start(&r->thread, "kafka input", read_topic, r) == 0;
+    if (!r->is_running) {
         kap_kafka_reader_free(r);
         return kap_fail(err, KAP_ELIMIT, "cannot start a thread");
     }
@@ -413,15 +413,15 @@ void kap_kafka_reader_begin_stop(struct kap_kafka_reader *r)
 void kap_kafka_reader_stop(struct kap_kafka_reader *r)
 {
     r->is_stopping = true;
-    if (r->runs)
+    if (r->is_running)
         kap_thread_join(r->thread);
-    r->runs = false;
+    r->is_running = false;
 }
 
 void kap_kafka_reader_free(struct kap_kafka_reader *r)
 {
     kap_kafka_reader_stop(r);
-    kap_buf_done(&r->counted);
+    kap_buf_done(&r->counted_offsets);
     kap_free(r->bookmark_name);
     kap_free(r->name);
     kap_free(r);

@@ -71,6 +71,6 @@ const struct kap_section kap_kafka_input_section = {
     .size = sizeof(struct kap_kafka_input_config),
     .init = set_defaults,
     .props = props,
-    .many = true,
+    .is_repeatable = true,
     .check = check_section,
 };

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 /* What any address is: "::" takes IPv4 as well, but a machine may be without IPv6. */
-static int any_family(int type)
+static int find_wildcard_family(int type)
 {
     const struct sockaddr_in6 any = { .sin6_family = AF_INET6 };
     const int fd = socket(AF_INET6, type | SOCK_CLOEXEC, 0);
@@ -17,14 +17,14 @@ static int any_family(int type)
     return has_ipv6 ? AF_INET6 : AF_INET;
 }
 
-enum kap_status kap_resolve(struct kap_str bind, int type, struct addrinfo **ret, struct kap_error *err)
+enum kap_status kap_resolve_bind_address(struct kap_str bind, int type, struct addrinfo **ret, struct kap_error *err)
 {
     struct addrinfo hints = { .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_socktype = type };
     const struct kap_address a = kap_address_split(bind);
     if (!a.has_port)
         return kap_fail(err, KAP_EINVAL, "address %.*s: missing port in address", KAP_STR_ARG(bind));
     KAP_AUTO_FREE char *host = kap_strndup(a.name.p, a.name.n), *port = kap_strndup(a.port.p, a.port.n);
-    hints.ai_family = *host ? AF_UNSPEC : any_family(type);
+    hints.ai_family = *host ? AF_UNSPEC : find_wildcard_family(type);
     const int failed = getaddrinfo(*host ? host : NULL, port, &hints, ret);
     return failed ? kap_fail(err, KAP_EIO, "listen %s %.*s: %s", type == SOCK_DGRAM ? "udp" : "tcp", KAP_STR_ARG(bind),
                              gai_strerror(failed))

@@ -43,8 +43,8 @@ struct kap_collectd {
 
 /* ---- files ---- */
 
-static enum kap_status each_line(const char *path, void (*fn)(struct kap_collectd *c, struct kap_str line),
-                                 struct kap_collectd *c, struct kap_error *err)
+static enum kap_status for_each_line(const char *path, void (*fn)(struct kap_collectd *c, struct kap_str line),
+                                     struct kap_collectd *c, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(kap_text_read_file(path, FILE_BYTES, &text, err));
@@ -60,7 +60,7 @@ static enum kap_status each_line(const char *path, void (*fn)(struct kap_collect
     return KAP_OK;
 }
 
-static struct kap_str cut(struct kap_str *s, const char *ends)
+static struct kap_str cut_until(struct kap_str *s, const char *ends)
 {
     size_t n = 0;
     while (n < s->n && !strchr(ends, s->p[n]))
@@ -74,11 +74,11 @@ static struct kap_str cut(struct kap_str *s, const char *ends)
 static void add_type(struct kap_collectd *c, struct kap_str line)
 {
     struct kap_strings *names = KAP_ARENA_NEW(c->arena, struct kap_strings);
-    const struct kap_str type = kap_arena_str(c->arena, cut(&line, " \t"));
+    const struct kap_str type = kap_arena_str(c->arena, cut_until(&line, " \t"));
     names->v = KAP_ARENA_ARRAY(c->arena, struct kap_str, line.n / 2 + 1);
     for (line = kap_str_trim(line); line.n; line = kap_str_trim(line)) {
-        struct kap_str source = cut(&line, ",");
-        names->v[names->n++] = kap_arena_str(c->arena, cut(&source, ":"));
+        struct kap_str source = cut_until(&line, ",");
+        names->v[names->n++] = kap_arena_str(c->arena, cut_until(&source, ":"));
         line = line.n ? kap_strn(line.p + 1, line.n - 1) : line;
     }
     kap_map_put(c->types, type, names);
@@ -88,7 +88,7 @@ static void add_type(struct kap_collectd *c, struct kap_str line)
 static void add_password(struct kap_collectd *c, struct kap_str line)
 {
     struct kap_str *password = KAP_ARENA_NEW(c->arena, struct kap_str);
-    const struct kap_str user = kap_arena_str(c->arena, kap_str_trim(cut(&line, ":")));
+    const struct kap_str user = kap_arena_str(c->arena, kap_str_trim(cut_until(&line, ":")));
     if (line.n == 0)
         return;
     *password = kap_arena_str(c->arena, kap_str_trim(kap_strn(line.p + 1, line.n - 1)));
@@ -100,17 +100,17 @@ static enum kap_status read_types(struct kap_collectd *c, const char *path, stru
     DIR *dir = opendir(path);
     enum kap_status st = KAP_OK;
     if (!dir)
-        return each_line(path, add_type, c, err);
+        return for_each_line(path, add_type, c, err);
     for (const struct dirent *e; st == KAP_OK && (e = readdir(dir)) != NULL;) {
         KAP_AUTO_FREE char *file = kap_asprintf("%s/%s", path, e->d_name);
         if (e->d_name[0] != '.')
-            st = each_line(file, add_type, c, err);
+            st = for_each_line(file, add_type, c, err);
     }
     closedir(dir);
     return st;
 }
 
-static enum security level_of(struct kap_str name)
+static enum security parse_security_level(struct kap_str name)
 {
     return kap_str_is(name, "encrypt") ? ENCRYPT : kap_str_is(name, "sign") ? SIGN : NONE;
 }
@@ -122,12 +122,12 @@ enum kap_status kap_collectd_new(const struct kap_collectd_config *config, struc
     c->arena = kap_arena_new();
     c->types = kap_map_new();
     c->passwords = kap_map_new();
-    c->security = level_of(config->security_level);
+    c->security = parse_security_level(config->security_level);
     enum kap_status st = read_types(c, config->typesdb.p, err);
     if (st != KAP_OK)
         (void)kap_wrap(err, "typesdb");
     if (st == KAP_OK) { /* what is encrypted can be read with the passwords only, also where it need not be */
-        st = each_line(config->auth_file.p, add_password, c, err);
+        st = for_each_line(config->auth_file.p, add_password, c, err);
         if (st == KAP_ENOTFOUND && c->security == NONE)
             st = KAP_OK;
         if (st != KAP_OK)
@@ -155,13 +155,13 @@ void kap_collectd_free(struct kap_collectd *c)
 
 struct packet {
     const struct kap_collectd *c;
-    struct kap_taken *out;
+    struct kap_parsed_input *out;
     struct kap_str host, plugin, plugin_instance, type, type_instance;
     int64_t time_ns;
-    enum security trust; /* of the parts that are being read */
+    enum security protection; /* of the parts that are being read */
 };
 
-static uint64_t big_endian(const char *p, size_t n)
+static uint64_t read_big_endian(const char *p, size_t n)
 {
     uint64_t v = 0;
     for (size_t i = 0; i < n; i++)
@@ -169,9 +169,9 @@ static uint64_t big_endian(const char *p, size_t n)
     return v;
 }
 
-static double value_of(enum value_type type, const char *p)
+static double decode_value(enum value_type type, const char *p)
 {
-    uint64_t bits = big_endian(p, 8);
+    uint64_t bits = read_big_endian(p, 8);
     double gauge;
     if (type == DERIVE)
         return (double)(int64_t)bits;
@@ -203,45 +203,45 @@ static void write_value(struct packet *p, const struct kap_strings *names, size_
         kap_reading_write(&p->out->lines, &r);
 }
 
-static enum kap_status take_values(struct packet *p, struct kap_str body, struct kap_error *err)
+static enum kap_status parse_values(struct packet *p, struct kap_str body, struct kap_error *err)
 {
-    const size_t n = body.n < 2 ? 0 : (size_t)big_endian(body.p, 2);
+    const size_t n = body.n < 2 ? 0 : (size_t)read_big_endian(body.p, 2);
     if (body.n < 2 || body.n != 2 + n * VALUE_BYTES)
         return kap_fail(err, KAP_EINVAL, "a part of values has a wrong length");
-    if (p->trust < p->c->security)
+    if (p->protection < p->c->security)
         return kap_fail(err, KAP_EINVAL, "values are not %s", p->c->security == SIGN ? "signed" : "encrypted");
     const struct kap_strings *names = kap_map_get(p->c->types, p->type);
     for (size_t i = 0; i < n; i++)
-        write_value(p, names, i, n, value_of((enum value_type)body.p[2 + i], body.p + 2 + n + i * 8));
+        write_value(p, names, i, n, decode_value((enum value_type)body.p[2 + i], body.p + 2 + n + i * 8));
     return KAP_OK;
 }
 
-static enum kap_status take_parts(struct packet *p, struct kap_str in, struct kap_error *err);
+static enum kap_status parse_parts(struct packet *p, struct kap_str in, struct kap_error *err);
 
-static const struct kap_str *password_of(const struct packet *p, struct kap_str user)
+static const struct kap_str *find_password(const struct packet *p, struct kap_str user)
 {
     return kap_map_get(p->c->passwords, user);
 }
 
 /* The signature is that of the user's name and of all that follows. */
-static enum kap_status take_signed(struct packet *p, struct kap_str body, struct kap_str rest, struct kap_error *err)
+static enum kap_status parse_signed(struct packet *p, struct kap_str body, struct kap_str rest, struct kap_error *err)
 {
     unsigned char mac[EVP_MAX_MD_SIZE];
     unsigned n = 0;
     if (body.n < SIGNATURE_BYTES)
         return kap_fail(err, KAP_EINVAL, "a signature is cut short");
     const struct kap_str user = kap_strn(body.p + SIGNATURE_BYTES, body.n - SIGNATURE_BYTES);
-    const struct kap_str *password = password_of(p, user);
+    const struct kap_str *password = find_password(p, user);
     if (p->c->security == NONE)
-        return take_parts(p, rest, err);
+        return parse_parts(p, rest, err);
     if (!password)
         return kap_fail(err, KAP_EINVAL, "signed by %.*s, who is not in the auth-file", KAP_STR_ARG(user));
     const struct kap_str text = kap_strn(user.p, user.n + rest.n); /* they stand behind each other */
     if (!HMAC(EVP_sha256(), password->p, (int)password->n, (const unsigned char *)text.p, text.n, mac, &n) ||
         n != SIGNATURE_BYTES || CRYPTO_memcmp(mac, body.p, SIGNATURE_BYTES) != 0)
         return kap_fail(err, KAP_EINVAL, "the signature of %.*s is wrong", KAP_STR_ARG(user));
-    p->trust = SIGN;
-    return take_parts(p, rest, err);
+    p->protection = SIGN;
+    return parse_parts(p, rest, err);
 }
 
 static bool decrypt(const struct kap_str *password, struct kap_str iv, struct kap_str in, unsigned char *out)
@@ -256,14 +256,14 @@ static bool decrypt(const struct kap_str *password, struct kap_str iv, struct ka
     return ok;
 }
 
-static enum kap_status take_encrypted(struct packet *p, struct kap_str body, struct kap_error *err)
+static enum kap_status parse_encrypted(struct packet *p, struct kap_str body, struct kap_error *err)
 {
-    const size_t name = body.n < 2 ? SIZE_MAX / 2 : (size_t)big_endian(body.p, 2);
-    if (body.n < 2 + name + IV_BYTES + CHECKSUM_BYTES)
+    const size_t name_bytes = body.n < 2 ? SIZE_MAX / 2 : (size_t)read_big_endian(body.p, 2);
+    if (body.n < 2 + name_bytes + IV_BYTES + CHECKSUM_BYTES)
         return kap_fail(err, KAP_EINVAL, "an encrypted part is cut short");
-    const struct kap_str user = kap_strn(body.p + 2, name), iv = kap_strn(user.p + name, IV_BYTES);
-    const struct kap_str secret = kap_strn(iv.p + IV_BYTES, body.n - 2 - name - IV_BYTES);
-    const struct kap_str *password = password_of(p, user);
+    const struct kap_str user = kap_strn(body.p + 2, name_bytes), iv = kap_strn(user.p + name_bytes, IV_BYTES);
+    const struct kap_str secret = kap_strn(iv.p + IV_BYTES, body.n - 2 - name_bytes - IV_BYTES);
+    const struct kap_str *password = find_password(p, user);
     if (!password)
         return kap_fail(err, KAP_EINVAL, "encrypted by %.*s, whose password is not known", KAP_STR_ARG(user));
     KAP_AUTO_FREE unsigned char *plain = kap_alloc(secret.n);
@@ -273,31 +273,31 @@ static enum kap_status take_encrypted(struct packet *p, struct kap_str body, str
         CRYPTO_memcmp(sum, plain, CHECKSUM_BYTES) != 0)
         return kap_fail(err, KAP_EINVAL, "what %.*s has encrypted cannot be read", KAP_STR_ARG(user));
     const struct packet outer = *p;
-    p->trust = ENCRYPT;
-    const enum kap_status st = take_parts(p, parts, err);
+    p->protection = ENCRYPT;
+    const enum kap_status st = parse_parts(p, parts, err);
     *p = outer; /* its names point into what was decrypted */
     return st;
 }
 
-static struct kap_str text_of(struct kap_str body)
+static struct kap_str read_string(struct kap_str body)
 {
     return kap_strn(body.p, strnlen(body.p, body.n));
 }
 
-static void take_name(struct packet *p, enum part part, struct kap_str body)
+static void parse_name_or_time(struct packet *p, enum part part, struct kap_str body)
 {
     switch (part) {
-    case HOST: p->host = text_of(body); break;
-    case PLUGIN: p->plugin = text_of(body); break;
-    case PLUGIN_INSTANCE: p->plugin_instance = text_of(body); break;
-    case TYPE: p->type = text_of(body); break;
-    case TYPE_INSTANCE: p->type_instance = text_of(body); break;
+    case HOST: p->host = read_string(body); break;
+    case PLUGIN: p->plugin = read_string(body); break;
+    case PLUGIN_INSTANCE: p->plugin_instance = read_string(body); break;
+    case TYPE: p->type = read_string(body); break;
+    case TYPE_INSTANCE: p->type_instance = read_string(body); break;
     case TIME:
-        p->time_ns = body.n == 8 ? (int64_t)(big_endian(body.p, 8) % (INT64_MAX / KAP_S)) * KAP_S : p->time_ns;
+        p->time_ns = body.n == 8 ? (int64_t)(read_big_endian(body.p, 8) % (INT64_MAX / KAP_S)) * KAP_S : p->time_ns;
         break;
     case TIME_HIGH:
         if (body.n == 8) {
-            const uint64_t t = big_endian(body.p, 8);
+            const uint64_t t = read_big_endian(body.p, 8);
             p->time_ns = (int64_t)((t >> 30) % (INT64_MAX / KAP_S)) * KAP_S +
                          (int64_t)(((t & 0x3fffffff) * (uint64_t)KAP_S) >> 30);
         }
@@ -307,39 +307,39 @@ static void take_name(struct packet *p, enum part part, struct kap_str body)
 }
 
 /* Names hold for all values that follow. */
-static enum kap_status take_parts(struct packet *p, struct kap_str in, struct kap_error *err)
+static enum kap_status parse_parts(struct packet *p, struct kap_str in, struct kap_error *err)
 {
     while (in.n) {
-        const size_t n = in.n < HEADER_BYTES ? 0 : (size_t)big_endian(in.p + 2, 2);
+        const size_t n = in.n < HEADER_BYTES ? 0 : (size_t)read_big_endian(in.p + 2, 2);
         if (n < HEADER_BYTES || n > in.n)
             return kap_fail(err, KAP_EINVAL, "a part is cut short");
-        const enum part part = (enum part)big_endian(in.p, 2);
+        const enum part part = (enum part)read_big_endian(in.p, 2);
         const struct kap_str body = kap_strn(in.p + HEADER_BYTES, n - HEADER_BYTES);
         in = kap_strn(in.p + n, in.n - n);
         if (part == SIGNED)
-            return take_signed(p, body, in, err);
+            return parse_signed(p, body, in, err);
         if (part == ENCRYPTED)
-            KAP_TRY(take_encrypted(p, body, err));
+            KAP_TRY(parse_encrypted(p, body, err));
         else if (part == VALUES)
-            KAP_TRY(take_values(p, body, err));
+            KAP_TRY(parse_values(p, body, err));
         else
-            take_name(p, part, body);
+            parse_name_or_time(p, part, body);
     }
     return KAP_OK;
 }
 
-size_t kap_collectd_take(const void *collectd, struct kap_str in, int64_t now_ns, struct kap_taken *ret)
+size_t kap_collectd_parse(const void *collectd, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret)
 {
     const struct kap_str none = KAP_STR("");
     struct packet p = { collectd, ret, none, none, none, none, none, now_ns, NONE };
-    if (take_parts(&p, in, &ret->why) != KAP_OK)
-        ret->wrong++;
+    if (parse_parts(&p, in, &ret->first_error) != KAP_OK)
+        ret->invalid++;
     return in.n;
 }
 
 /* ---- [collectd] ---- */
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_collectd_config *)config = (struct kap_collectd_config){
         .bind_address = KAP_STR(":25826"),
@@ -355,10 +355,11 @@ static void init(void *config)
     };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_collectd_config *c = config;
-    if (level_of(c->security_level) == NONE && c->security_level.n && !kap_str_is(c->security_level, "none"))
+    if (parse_security_level(c->security_level) == NONE && c->security_level.n &&
+        !kap_str_is(c->security_level, "none"))
         return kap_fail(err, KAP_EINVAL, "security-level must be \"none\", \"sign\" or \"encrypt\", not \"%.*s\"",
                         KAP_STR_ARG(c->security_level));
     if (!kap_str_is(c->multivalue, "split"))
@@ -367,7 +368,7 @@ static enum kap_status check(const void *config, struct kap_error *err)
 }
 
 #define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_collectd_config, member, NULL, option, text)
-#define AT_ONCE "Accepted, without effect: what has come is taken at once."
+#define UNUSED_OPTION_DOC "Accepted, without effect: what has come is taken at once."
 static const struct kap_prop props[] = {
     AT(BOOL, enabled, "enabled", "Receive this protocol."),
     AT(STRING, bind_address, "bind-address", "UDP address that receives the data."),
@@ -378,9 +379,9 @@ static const struct kap_prop props[] = {
        "Packets to accept: none (all), sign (signed or encrypted ones) or encrypt (encrypted ones)."),
     AT(STRING, auth_file, "auth-file", "File with users and passwords, \"user: password\"."),
     AT(STRING, multivalue, "parse-multivalue-plugin", "split: one point for each value."),
-    AT(INT, batch_size, "batch-size", AT_ONCE),
-    AT(INT, batch_pending, "batch-pending", AT_ONCE),
-    AT(DURATION, batch_timeout_ns, "batch-timeout", AT_ONCE),
+    AT(INT, batch_size, "batch-size", UNUSED_OPTION_DOC),
+    AT(INT, batch_pending, "batch-pending", UNUSED_OPTION_DOC),
+    AT(DURATION, batch_timeout_ns, "batch-timeout", UNUSED_OPTION_DOC),
     AT(INT, read_buffer, "read-buffer", "Size of the socket's receive buffer, in bytes. 0: the default of the system."),
     { .kind = KAP_PROP_END },
 };
@@ -388,6 +389,6 @@ static const struct kap_prop props[] = {
 const struct kap_section kap_collectd_section = { .name = "collectd",
                                                   .doc = "Points in collectd's binary protocol, by UDP.",
                                                   .size = sizeof(struct kap_collectd_config),
-                                                  .init = init,
+                                                  .init = set_defaults,
                                                   .props = props,
-                                                  .check = check };
+                                                  .check = check_section };

@@ -20,7 +20,7 @@ struct kap_collectd;
 /* Reads the names of data sources (a file or a directory of them) and the passwords. */
 enum kap_status kap_collectd_new(const struct kap_collectd_config *c, struct kap_collectd **ret, struct kap_error *err);
 void kap_collectd_free(struct kap_collectd *c); /* NULL is fine */
-/* A kap_take_fn: one datagram. What was signed or encrypted wrongly, or not enough, is not taken. */
-size_t kap_collectd_take(const void *collectd, struct kap_str in, int64_t now_ns, struct kap_taken *ret);
+/* A kap_parse_input_fn: one datagram. What was signed or encrypted wrongly, or not enough, is not taken. */
+size_t kap_collectd_parse(const void *collectd, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret);
 
 #endif

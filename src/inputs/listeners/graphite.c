@@ -33,11 +33,11 @@ struct kap_graphite {
 
 /* ---- templates ---- */
 
-static struct kap_strings split(struct kap_arena *arena, struct kap_str s, char at)
+static struct kap_strings split(struct kap_arena *arena, struct kap_str s, char separator)
 {
     struct kap_strings parts = { .v = KAP_ARENA_ARRAY(arena, struct kap_str, s.n + 2) };
     for (;;) {
-        const char *end = memchr(s.p, at, s.n);
+        const char *end = memchr(s.p, separator, s.n);
         const size_t n = end ? (size_t)(end - s.p) : s.n;
         parts.v[parts.n++] = kap_strn(s.p, n);
         if (!end)
@@ -46,7 +46,7 @@ static struct kap_strings split(struct kap_arena *arena, struct kap_str s, char 
     }
 }
 
-static struct kap_strings words(struct kap_arena *arena, struct kap_str s)
+static struct kap_strings split_words(struct kap_arena *arena, struct kap_str s)
 {
     struct kap_strings ret = { .v = KAP_ARENA_ARRAY(arena, struct kap_str, s.n / 2 + 2) };
     for (size_t i = 0, n; i < s.n; i += n + 1) {
@@ -128,7 +128,7 @@ static enum kap_status add_filter(struct kap_graphite *g, struct kap_str filter,
 /* "template", "filter template", "template tags" or "filter template tags". */
 static enum kap_status add_template(struct kap_graphite *g, struct kap_str text, struct kap_error *err)
 {
-    struct kap_strings w = words(g->arena, kap_arena_str(g->arena, text));
+    struct kap_strings w = split_words(g->arena, kap_arena_str(g->arena, text));
     struct template *t = KAP_ARENA_NEW(g->arena, struct template);
     struct kap_str filter = KAP_STR("");
     if (w.n > 1 && memchr(w.v[w.n - 1].p, '=', w.v[w.n - 1].n)) {
@@ -210,9 +210,9 @@ static struct kap_reading_tag *find_tag(struct tags *tags, struct kap_str key)
 
 static void add_tag(const struct kap_graphite *g, struct kap_arena *arena, struct tags *tags, struct kap_reading_tag t)
 {
-    struct kap_reading_tag *there = find_tag(tags, t.key);
-    if (there)
-        there->value = join(arena, there->value, g->separator, t.value);
+    struct kap_reading_tag *existing = find_tag(tags, t.key);
+    if (existing)
+        existing->value = join(arena, existing->value, g->separator, t.value);
     else if (tags->n < KAP_COUNT(tags->v))
         tags->v[tags->n++] = t;
 }
@@ -234,11 +234,11 @@ static struct kap_str read_path_tags(const struct kap_graphite *g, struct kap_ar
     return name;
 }
 
-static void apply(const struct kap_graphite *g, struct kap_arena *arena, struct kap_strings path, struct kap_reading *r,
-                  struct tags *tags)
+static void apply_template(const struct kap_graphite *g, struct kap_arena *arena, struct kap_strings path,
+                           struct kap_reading *r, struct tags *tags)
 {
     const struct template *t = find_template(g, path);
-    bool rest_measurement = false, rest_field = false, named = false;
+    bool rest_measurement = false, rest_field = false, has_name = false;
     for (size_t i = 0; i < t->ntags; i++)
         add_tag(g, arena, tags, t->tags[i]);
     for (size_t i = 0; i < path.n && (i < t->parts.n || rest_measurement || rest_field); i++) {
@@ -246,8 +246,8 @@ static void apply(const struct kap_graphite *g, struct kap_arena *arena, struct 
         rest_measurement = rest_measurement || kap_str_is(part, "measurement*");
         rest_field = rest_field || kap_str_is(part, "field*");
         if (rest_measurement || kap_str_is(part, "measurement")) {
-            r->name = named ? join(arena, r->name, g->separator, path.v[i]) : path.v[i];
-            named = true;
+            r->name = has_name ? join(arena, r->name, g->separator, path.v[i]) : path.v[i];
+            has_name = true;
         } else if (rest_field || kap_str_is(part, "field"))
             r->field = r->field.n ? join(arena, r->field, g->separator, path.v[i]) : path.v[i];
         else if (part.n)
@@ -277,7 +277,7 @@ static enum kap_status read_line(const struct kap_graphite *g, struct kap_arena 
                                  int64_t now_ns, struct kap_buf *out, struct kap_error *err)
 {
     struct tags tags = { .n = 0 };
-    const struct kap_strings w = words(arena, line);
+    const struct kap_strings w = split_words(arena, line);
     struct kap_reading r = { .name = KAP_STR(""), .field = KAP_STR(""), .time_ns = now_ns };
     if (w.n == 0)
         return KAP_OK;
@@ -295,7 +295,7 @@ static enum kap_status read_line(const struct kap_graphite *g, struct kap_arena 
     const struct kap_strings path = split(arena, name, '.');
     if (path.n > PARTS_MAX)
         return kap_fail(err, KAP_ELIMIT, "a path of more than %d parts", PARTS_MAX);
-    apply(g, arena, path, &r, &tags);
+    apply_template(g, arena, path, &r, &tags);
     r.name = r.name.n ? r.name : name;
     r.field = r.field.n ? r.field : KAP_STR("value");
     r.tags = tags.v;
@@ -304,24 +304,24 @@ static enum kap_status read_line(const struct kap_graphite *g, struct kap_arena 
     return KAP_OK;
 }
 
-size_t kap_graphite_take(const void *graphite, struct kap_str in, int64_t now_ns, struct kap_taken *ret)
+size_t kap_graphite_parse(const void *graphite, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     size_t at = 0;
     for (const char *end; (end = memchr(in.p + at, '\n', in.n - at)) != NULL; at = (size_t)(end - in.p) + 1) {
         struct kap_error err;
         const struct kap_str line = kap_str_trim(kap_strn(in.p + at, (size_t)(end - in.p) - at));
-        if (read_line(graphite, arena, line, now_ns, &ret->lines, &err) != KAP_OK && ret->wrong++ == 0)
-            ret->why = err;
+        if (read_line(graphite, arena, line, now_ns, &ret->lines, &err) != KAP_OK && ret->invalid++ == 0)
+            ret->first_error = err;
         kap_arena_reset(arena);
     }
-    ret->hang_up = at == 0 && in.n > LINE_BYTES;
+    ret->should_close = at == 0 && in.n > LINE_BYTES;
     return at;
 }
 
 /* ---- [[graphite]] ---- */
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_graphite_config *)config = (struct kap_graphite_config){
         .bind_address = KAP_STR(":2003"),
@@ -336,7 +336,7 @@ static void init(void *config)
     };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_graphite_config *c = config;
     struct kap_graphite *g;
@@ -348,7 +348,7 @@ static enum kap_status check(const void *config, struct kap_error *err)
 }
 
 #define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_graphite_config, member, NULL, option, text)
-#define AT_ONCE "Accepted, without effect: what has come is taken at once."
+#define UNUSED_OPTION_DOC "Accepted, without effect: what has come is taken at once."
 static const struct kap_prop props[] = {
     AT(BOOL, enabled, "enabled", "Receive this protocol."),
     AT(STRING, bind_address, "bind-address", "Address that receives the data."),
@@ -360,9 +360,9 @@ static const struct kap_prop props[] = {
     AT(STRINGS, templates, "templates",
        "Rules that turn paths into measurements, tags and fields: \"[filter] template [tags]\"."),
     AT(STRINGS, tags, "tags", "Tags that all points get: \"region=eu\"."),
-    AT(INT, batch_size, "batch-size", AT_ONCE),
-    AT(INT, batch_pending, "batch-pending", AT_ONCE),
-    AT(DURATION, batch_timeout_ns, "batch-timeout", AT_ONCE),
+    AT(INT, batch_size, "batch-size", UNUSED_OPTION_DOC),
+    AT(INT, batch_pending, "batch-pending", UNUSED_OPTION_DOC),
+    AT(DURATION, batch_timeout_ns, "batch-timeout", UNUSED_OPTION_DOC),
     AT(INT, udp_read_buffer, "udp-read-buffer",
        "Size of the socket's receive buffer, in bytes. 0: the default of the system."),
     { .kind = KAP_PROP_END },
@@ -372,8 +372,8 @@ const struct kap_section kap_graphite_section = {
     .name = "graphite",
     .doc = "Points in Graphite's plaintext protocol, by TCP or UDP.",
     .size = sizeof(struct kap_graphite_config),
-    .init = init,
+    .init = set_defaults,
     .props = props,
-    .many = true,
-    .check = check,
+    .is_repeatable = true,
+    .check = check_section,
 };

@@ -21,7 +21,7 @@ struct kap_graphite;
 /* KAP_EINVAL names the template or tag that makes no sense. */
 enum kap_status kap_graphite_new(const struct kap_graphite_config *c, struct kap_graphite **ret, struct kap_error *err);
 void kap_graphite_free(struct kap_graphite *g); /* NULL is fine */
-/* A kap_take_fn: whole lines. */
-size_t kap_graphite_take(const void *graphite, struct kap_str in, int64_t now_ns, struct kap_taken *ret);
+/* A kap_parse_input_fn: whole lines. */
+size_t kap_graphite_parse(const void *graphite, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret);
 
 #endif

@@ -18,7 +18,7 @@ enum kap_status kap_intake_write(const struct kap_point_intake *in, const struct
     const bool has_points = input != NULL;
     lines.parsed = input;
     if (status != KAP_OK && has_points) { /* Each member would report the bad lines. */
-        kap_engine_rewrite(in->engine, &lines, &good);
+        kap_engine_format_lines(in->engine, &lines, &good);
         lines.body = kap_buf_str(&good);
     }
     const enum kap_status sent = has_points && lines.body.n > 0 ? in->send_lines(in->cluster, &lines, true, err)

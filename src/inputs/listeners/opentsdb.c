@@ -18,10 +18,10 @@ struct tags {
     size_t n;
 };
 
-static void wrong(struct kap_taken *ret, const struct kap_error *err)
+static void count_invalid(struct kap_parsed_input *ret, const struct kap_error *err)
 {
-    if (ret->wrong++ == 0)
-        ret->why = *err;
+    if (ret->invalid++ == 0)
+        ret->first_error = *err;
 }
 
 /* Seconds, or milliseconds when there are that many. */
@@ -105,33 +105,33 @@ static enum kap_status read_put(struct kap_str line, struct kap_buf *lines, stru
     return write_reading(&r, &tags, lines, err);
 }
 
-static void read_line(struct kap_str line, struct kap_taken *ret)
+static void read_line(struct kap_str line, struct kap_parsed_input *ret)
 {
     struct kap_error err;
     const struct kap_str whole = line, command = next_word(&line);
     if (kap_str_is(command, "version")) {
-        kap_buf_adds(&ret->reply, "Kapacitor TSDB proxy\n");
+        kap_buf_adds(&ret->response, "Kapacitor TSDB proxy\n");
     } else if (kap_str_is(command, "put")) {
         if (read_put(line, &ret->lines, &err) != KAP_OK)
-            wrong(ret, &err);
+            count_invalid(ret, &err);
     } else if (command.n) {
         (void)kap_fail(&err, KAP_EINVAL, "malformed line '%.*s'", (int)KAP_MIN(whole.n, (size_t)200), whole.p);
-        wrong(ret, &err);
+        count_invalid(ret, &err);
     }
 }
 
-static size_t take_lines(struct kap_str in, struct kap_taken *ret)
+static size_t parse_lines(struct kap_str in, struct kap_parsed_input *ret)
 {
     size_t at = 0;
     for (const char *end; (end = memchr(in.p + at, '\n', in.n - at)) != NULL; at = (size_t)(end - in.p) + 1)
         read_line(kap_str_trim(kap_strn(in.p + at, (size_t)(end - in.p) - at)), ret);
-    ret->hang_up = at == 0 && in.n > LINE_BYTES;
+    ret->should_close = at == 0 && in.n > LINE_BYTES;
     return at;
 }
 
 /* ---- HTTP ---- */
 
-static struct kap_str text_of(const json_t *v)
+static struct kap_str get_json_string(const json_t *v)
 {
     return kap_strn(json_string_value(v), json_string_length(v));
 }
@@ -142,7 +142,7 @@ static enum kap_status read_json_time(struct kap_reading *r, const json_t *v, st
     if (json_is_integer(v))
         return set_time(r, json_integer_value(v), err);
     if (json_is_string(v))
-        return read_time(r, text_of(v), err);
+        return read_time(r, get_json_string(v), err);
     if (!json_is_real(v))
         return kap_fail(err, KAP_EINVAL, "a point without a timestamp");
     const int n = snprintf(text, sizeof text, "%.3f", json_real_value(v)); /* OpenTSDB keeps milliseconds */
@@ -154,17 +154,18 @@ static enum kap_status read_point(const json_t *p, struct kap_arena *arena, stru
 {
     struct tags tags = { .n = 0 };
     const json_t *metric = json_object_get(p, "metric"), *value = json_object_get(p, "value"), *tag;
-    struct kap_reading r = { .name = json_is_string(metric) ? text_of(metric) : KAP_STR("") };
+    struct kap_reading r = { .name = json_is_string(metric) ? get_json_string(metric) : KAP_STR("") };
     KAP_TRY(read_json_time(&r, json_object_get(p, "timestamp"), err));
     r.value = json_number_value(value);
-    if (!json_is_number(value) && !(json_is_string(value) && kap_str_to_f64(text_of(value), &r.value)))
+    if (!json_is_number(value) && !(json_is_string(value) && kap_str_to_f64(get_json_string(value), &r.value)))
         return kap_fail(err, KAP_EINVAL, "the value of %.*s is no number", KAP_STR_ARG(r.name));
     const char *key;
     json_object_foreach((json_t *)(uintptr_t)json_object_get(p, "tags"), key, tag)
     {
         KAP_AUTO_FREE char *text = json_is_string(tag) ? NULL : json_dumps(tag, JSON_ENCODE_ANY);
         if (!json_is_null(tag))
-            KAP_TRY(add_tag(&tags, kap_str(key), text ? kap_arena_str(arena, kap_str(text)) : text_of(tag), err));
+            KAP_TRY(
+                add_tag(&tags, kap_str(key), text ? kap_arena_str(arena, kap_str(text)) : get_json_string(tag), err));
     }
     return write_reading(&r, &tags, lines, err);
 }
@@ -173,10 +174,10 @@ static enum kap_status read_point(const json_t *p, struct kap_arena *arena, stru
 struct result {
     size_t success, failed;
     json_t *errors; /* of points, as OpenTSDB lists them */
-    struct kap_error why;
+    struct kap_error first_error;
 };
 
-static void take_point(json_t *point, struct kap_taken *ret, struct result *result)
+static void add_point(json_t *point, struct kap_parsed_input *ret, struct result *result)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct kap_error err;
@@ -185,30 +186,30 @@ static void take_point(json_t *point, struct kap_taken *ret, struct result *resu
         return;
     }
     if (result->failed++ == 0)
-        result->why = err;
+        result->first_error = err;
     json_array_append_new(result->errors, json_pack("{s:O, s:s}", "datapoint", point, "error", err.msg));
-    wrong(ret, &err);
+    count_invalid(ret, &err);
 }
 
 /* One point or a list of them. */
-static void read_points(struct kap_str body, struct kap_taken *ret, struct result *result)
+static void read_points(struct kap_str body, struct kap_parsed_input *ret, struct result *result)
 {
     struct kap_error why = { .msg = "" };
     json_t *json = NULL;
     (void)kap_json_read(body, &json, &why);
     if (json_is_object(json))
-        take_point(json, ret, result);
+        add_point(json, ret, result);
     for (size_t i = 0; i < json_array_size(json); i++)
-        take_point(json_array_get(json, i), ret, result);
+        add_point(json_array_get(json, i), ret, result);
     if (!json_is_array(json) && !json_is_object(json)) {
-        (void)kap_fail(&result->why, KAP_EINVAL, "json object/array expected: %s", why.msg);
-        wrong(ret, &result->why);
+        (void)kap_fail(&result->first_error, KAP_EINVAL, "json object/array expected: %s", why.msg);
+        count_invalid(ret, &result->first_error);
         result->failed++;
     }
     json_decref(json);
 }
 
-static bool unpack(struct kap_str in, struct kap_buf *out)
+static bool decompress_gzip(struct kap_str in, struct kap_buf *out)
 {
     z_stream z = { .next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n };
     int rc = Z_OK;
@@ -228,7 +229,7 @@ static bool unpack(struct kap_str in, struct kap_buf *out)
     return rc == Z_STREAM_END;
 }
 
-static struct kap_str header(struct kap_str head, const char *name)
+static struct kap_str find_header(struct kap_str head, const char *name)
 {
     const size_t n = strlen(name);
     for (const char *line; (line = memchr(head.p, '\n', head.n)) != NULL;) {
@@ -241,22 +242,22 @@ static struct kap_str header(struct kap_str head, const char *name)
     return KAP_STR("");
 }
 
-static void reply(struct kap_taken *ret, const char *status)
+static void respond_empty(struct kap_parsed_input *ret, const char *status)
 {
-    kap_buf_addf(&ret->reply, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", status);
+    kap_buf_addf(&ret->response, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", status);
 }
 
-static void reply_json(struct kap_taken *ret, const char *status, json_t *json)
+static void respond_json(struct kap_parsed_input *ret, const char *status, json_t *json)
 {
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
-    kap_buf_addf(&ret->reply,
+    kap_buf_addf(&ret->response,
                  "HTTP/1.1 %s\r\nContent-Type: application/json; charset=UTF-8\r\nContent-Length: %zu\r\n\r\n%s",
                  status, strlen(text), text);
     json_decref(json);
 }
 
 /* http://opentsdb.net/docs/build/html/api_http/put.html */
-static void put(struct kap_str target, struct kap_str body, struct kap_taken *ret)
+static void handle_put(struct kap_str target, struct kap_str body, struct kap_parsed_input *ret)
 {
     struct result r = { .errors = json_array() };
     read_points(body, ret, &r);
@@ -266,118 +267,119 @@ static void put(struct kap_str target, struct kap_str body, struct kap_taken *re
         json_t *summary = json_pack("{s:I, s:I}", "success", (json_int_t)r.success, "failed", (json_int_t)r.failed);
         if (details)
             json_object_set(summary, "errors", r.errors);
-        reply_json(ret, status, summary);
+        respond_json(ret, status, summary);
     } else if (r.failed && r.success == 0) {
-        reply_json(ret, status, json_pack("{s:{s:i, s:s}}", "error", "code", 400, "message", r.why.msg));
+        respond_json(ret, status, json_pack("{s:{s:i, s:s}}", "error", "code", 400, "message", r.first_error.msg));
     } else {
-        reply(ret, "204 No Content");
+        respond_empty(ret, "204 No Content");
     }
     json_decref(r.errors);
 }
 
-static void answer(struct kap_str head, struct kap_str body, struct kap_taken *ret)
+static void handle_request(struct kap_str head, struct kap_str body, struct kap_parsed_input *ret)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 };
     const char *end = memchr(head.p, '\r', head.n);
     if (kap_str_has_prefix(head, KAP_STR("GET /api/metadata/put ")) ||
         kap_str_has_prefix(head, KAP_STR("POST /api/metadata/put "))) {
-        reply(ret, "204 No Content");
+        respond_empty(ret, "204 No Content");
     } else if (!kap_str_has_prefix(head, KAP_STR("POST /api/put ")) &&
                !kap_str_has_prefix(head, KAP_STR("POST /api/put?"))) {
-        reply(ret, "404 Not Found");
-    } else if (kap_str_is(header(head, "Content-Encoding"), "gzip") && !unpack(body, &plain)) {
-        reply(ret, "400 Bad Request");
+        respond_empty(ret, "404 Not Found");
+    } else if (kap_str_is(find_header(head, "Content-Encoding"), "gzip") && !decompress_gzip(body, &plain)) {
+        respond_empty(ret, "400 Bad Request");
     } else {
-        put(kap_strn(head.p, end ? (size_t)(end - head.p) : head.n), plain.n ? kap_buf_str(&plain) : body, ret);
+        handle_put(kap_strn(head.p, end ? (size_t)(end - head.p) : head.n), plain.n ? kap_buf_str(&plain) : body, ret);
     }
 }
 
-enum arrival { WHOLE, PART, BROKEN };
+enum body_state { BODY_COMPLETE, BODY_INCOMPLETE, BODY_INVALID };
 
 /* A body in pieces, each behind its length in hexadecimal digits. Sets *used to what was read; `body` NULL: it is only looked at. */
-static enum arrival read_pieces(struct kap_str in, struct kap_buf *body, size_t *used)
+static enum body_state read_chunks(struct kap_str in, struct kap_buf *body, size_t *used)
 {
     size_t at = 0, total = 0;
     for (;;) {
         const char *end = memmem(in.p + at, in.n - at, "\r\n", 2);
         char *last;
         if (!end)
-            return in.n - at > HEAD_BYTES ? BROKEN : PART;
+            return in.n - at > HEAD_BYTES ? BODY_INVALID : BODY_INCOMPLETE;
         const unsigned long n = strtoul(in.p + at, &last, 16);
         if (last == in.p + at || n > BODY_BYTES || (total += n) > BODY_BYTES)
-            return BROKEN;
+            return BODY_INVALID;
         at = (size_t)(end - in.p) + 2;
         if (in.n - at < n + 2)
-            return PART;
+            return BODY_INCOMPLETE;
         if (body)
             kap_buf_addn(body, in.p + at, n);
         at += n + 2;
         if (n == 0) { /* without trailers, which no client of ours sends */
             *used = at;
-            return WHOLE;
+            return BODY_COMPLETE;
         }
     }
 }
 
-static enum arrival read_body(struct kap_str head, struct kap_str rest, struct kap_buf *pieces, struct kap_str *body,
-                              size_t *used)
+static enum body_state read_body(struct kap_str head, struct kap_str rest, struct kap_buf *chunks, struct kap_str *body,
+                                 size_t *used)
 {
-    const struct kap_str length = header(head, "Content-Length"), encoding = header(head, "Transfer-Encoding");
+    const struct kap_str length = find_header(head, "Content-Length"),
+                         encoding = find_header(head, "Transfer-Encoding");
     int64_t n = 0;
     if (encoding.n) {
-        enum arrival a = kap_str_is(encoding, "chunked") ? read_pieces(rest, NULL, used) : BROKEN;
-        if (a == WHOLE)
-            a = read_pieces(rest, pieces, used);
-        *body = kap_buf_str(pieces);
+        enum body_state a = kap_str_is(encoding, "chunked") ? read_chunks(rest, NULL, used) : BODY_INVALID;
+        if (a == BODY_COMPLETE)
+            a = read_chunks(rest, chunks, used);
+        *body = kap_buf_str(chunks);
         return a;
     }
     if ((length.n && !kap_str_to_i64(length, &n)) || n < 0 || n > (int64_t)BODY_BYTES)
-        return BROKEN;
+        return BODY_INVALID;
     if (rest.n < (size_t)n)
-        return PART;
+        return BODY_INCOMPLETE;
     *body = kap_strn(rest.p, (size_t)n);
     *used = (size_t)n;
-    return WHOLE;
+    return BODY_COMPLETE;
 }
 
-static size_t take_request(struct kap_str in, struct kap_taken *ret)
+static size_t parse_request(struct kap_str in, struct kap_parsed_input *ret)
 {
     const char *end = memmem(in.p, in.n, "\r\n\r\n", 4);
     if (!end) {
-        ret->hang_up = in.n > HEAD_BYTES;
+        ret->should_close = in.n > HEAD_BYTES;
         return 0;
     }
-    KAP_AUTO_BUF struct kap_buf pieces = { 0 };
+    KAP_AUTO_BUF struct kap_buf chunks = { 0 };
     const struct kap_str head = kap_strn(in.p, (size_t)(end - in.p) + 2), rest = kap_strn(end + 4, in.n - head.n - 2);
     struct kap_str body;
     size_t used = 0;
-    const enum arrival arrival = read_body(head, rest, &pieces, &body, &used);
-    if (arrival == BROKEN) {
-        reply(ret, "413 Payload Too Large");
-        ret->hang_up = true;
+    const enum body_state state = read_body(head, rest, &chunks, &body, &used);
+    if (state == BODY_INVALID) {
+        respond_empty(ret, "413 Payload Too Large");
+        ret->should_close = true;
         return in.n;
     }
-    if (arrival == PART) {
-        if (rest.n == 0 && header(head, "Expect").n) /* curl waits a second for it */
-            kap_buf_adds(&ret->reply, "HTTP/1.1 100 Continue\r\n\r\n");
+    if (state == BODY_INCOMPLETE) {
+        if (rest.n == 0 && find_header(head, "Expect").n) /* curl waits a second for it */
+            kap_buf_adds(&ret->response, "HTTP/1.1 100 Continue\r\n\r\n");
         return 0;
     }
-    answer(head, body, ret);
-    ret->hang_up = kap_str_is(header(head, "Connection"), "close");
+    handle_request(head, body, ret);
+    ret->should_close = kap_str_is(find_header(head, "Connection"), "close");
     return head.n + 2 + used;
 }
 
 /* Commands are small letters, methods of HTTP capitals. */
-size_t kap_opentsdb_take(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_taken *ret)
+size_t kap_opentsdb_parse(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret)
 {
     if (in.n == 0)
         return 0;
-    return in.p[0] >= 'A' && in.p[0] <= 'Z' ? take_request(in, ret) : take_lines(in, ret);
+    return in.p[0] >= 'A' && in.p[0] <= 'Z' ? parse_request(in, ret) : parse_lines(in, ret);
 }
 
 /* ---- [opentsdb] ---- */
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct kap_opentsdb_config *)config = (struct kap_opentsdb_config){
         .log_point_errors = true,
@@ -392,7 +394,7 @@ static void init(void *config)
     };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_opentsdb_config *c = config;
     if (c->enabled && c->tls_enabled)
@@ -401,7 +403,7 @@ static enum kap_status check(const void *config, struct kap_error *err)
 }
 
 #define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_opentsdb_config, member, NULL, option, text)
-#define AT_ONCE "Accepted, without effect: what has come is taken at once."
+#define UNUSED_OPTION_DOC "Accepted, without effect: what has come is taken at once."
 static const struct kap_prop props[] = {
     AT(BOOL, enabled, "enabled", "Receive this protocol."),
     AT(STRING, bind_address, "bind-address", "Address that receives lines and HTTP requests."),
@@ -411,15 +413,15 @@ static const struct kap_prop props[] = {
     AT(BOOL, tls_enabled, "tls-enabled", "Must be false: TLS is not supported here."),
     AT(STRING, certificate, "certificate", "Accepted, without effect."),
     AT(BOOL, log_point_errors, "log-point-errors", "Log lines that are not valid."),
-    AT(INT, batch_size, "batch-size", AT_ONCE),
-    AT(INT, batch_pending, "batch-pending", AT_ONCE),
-    AT(DURATION, batch_timeout_ns, "batch-timeout", AT_ONCE),
+    AT(INT, batch_size, "batch-size", UNUSED_OPTION_DOC),
+    AT(INT, batch_pending, "batch-pending", UNUSED_OPTION_DOC),
+    AT(DURATION, batch_timeout_ns, "batch-timeout", UNUSED_OPTION_DOC),
     { .kind = KAP_PROP_END },
 };
 
 const struct kap_section kap_opentsdb_section = { .name = "opentsdb",
                                                   .doc = "Points in OpenTSDB's telnet and HTTP formats.",
                                                   .size = sizeof(struct kap_opentsdb_config),
-                                                  .init = init,
+                                                  .init = set_defaults,
                                                   .props = props,
-                                                  .check = check };
+                                                  .check = check_section };

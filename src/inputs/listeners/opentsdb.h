@@ -14,7 +14,7 @@ struct kap_opentsdb_config {
     int64_t batch_size, batch_pending, batch_timeout_ns;
 };
 
-/* A kap_take_fn: whole lines, or one request; `protocol` is not used. */
-size_t kap_opentsdb_take(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_taken *ret);
+/* A kap_parse_input_fn: whole lines, or one request; `protocol` is not used. */
+size_t kap_opentsdb_parse(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret);
 
 #endif

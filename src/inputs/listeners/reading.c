@@ -3,7 +3,7 @@
 #include "base/number.h"
 #include "base/data/line.h"
 
-static bool is_there(const struct kap_reading_tag *t)
+static bool has_key_and_value(const struct kap_reading_tag *t)
 {
     return kap_line_has_name(t->key) && kap_line_has_name(t->value);
 }
@@ -14,7 +14,7 @@ static bool is_plain(struct kap_str s)
 }
 
 /* As they are written: a line with one name twice is no line. */
-static bool same_name(struct kap_str a, struct kap_str b)
+static bool is_same_key(struct kap_str a, struct kap_str b)
 {
     if (is_plain(a) && is_plain(b))
         return kap_str_eq(a, b);
@@ -25,12 +25,12 @@ static bool same_name(struct kap_str a, struct kap_str b)
     return kap_str_eq(kap_buf_str(&x), kap_buf_str(&y));
 }
 
-static bool counts(const struct kap_reading *r, size_t i)
+static bool should_write_tag(const struct kap_reading *r, size_t i)
 {
-    bool counts = is_there(&r->tags[i]);
-    for (size_t k = i + 1; k < r->ntags && counts; k++)
-        counts = !is_there(&r->tags[k]) || !same_name(r->tags[i].key, r->tags[k].key);
-    return counts;
+    bool is_used = has_key_and_value(&r->tags[i]);
+    for (size_t k = i + 1; k < r->ntags && is_used; k++)
+        is_used = !has_key_and_value(&r->tags[k]) || !is_same_key(r->tags[i].key, r->tags[k].key);
+    return is_used;
 }
 
 /* Readers skip tabs and null characters in front of a line: a name of nothing else is none. */
@@ -48,7 +48,7 @@ void kap_reading_write(struct kap_buf *lines, const struct kap_reading *r)
         return;
     kap_line_write_name(lines, r->name, KAP_LINE_TAG);
     for (size_t i = 0; i < r->ntags; i++) {
-        if (!counts(r, i))
+        if (!should_write_tag(r, i))
             continue;
         kap_buf_addc(lines, ',');
         kap_line_write_name(lines, r->tags[i].key, KAP_LINE_TAG);

@@ -22,15 +22,16 @@ struct kap_reading {
 void kap_reading_write(struct kap_buf *lines, const struct kap_reading *r);
 
 /* What a protocol makes of the bytes that it got. */
-struct kap_taken {
-    struct kap_buf lines; /* line protocol, times in nanoseconds */
-    struct kap_buf reply; /* for the sender, where there is a connection */
-    size_t wrong;         /* readings that could not be understood */
-    struct kap_error why; /* the first of them */
-    bool hang_up;
+struct kap_parsed_input {
+    struct kap_buf lines;         /* line protocol, times in nanoseconds */
+    struct kap_buf response;      /* for the sender, where there is a connection */
+    size_t invalid;               /* readings that could not be understood */
+    struct kap_error first_error; /* the first of them */
+    bool should_close;
 };
 
 /* Takes as much of `in` as is complete and returns how many bytes that is; 0: more has to come. */
-typedef size_t (*kap_take_fn)(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_taken *ret);
+typedef size_t (*kap_parse_input_fn)(const void *protocol, struct kap_str in, int64_t now_ns,
+                                     struct kap_parsed_input *ret);
 
 #endif

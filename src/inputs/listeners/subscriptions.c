@@ -21,7 +21,7 @@
 struct listener { /* the socket of a UDP subscription */
     char *db, *rp;
     struct kap_udp_socket *socket;
-    bool used; /* in the present look */
+    bool is_used; /* in the present look */
     struct listener *next;
 };
 
@@ -33,7 +33,7 @@ struct target {                /* an InfluxDB cluster, by name */
     struct listener *listeners;
     size_t count;
     struct kap_map *removed; /* IDs of removed members whose subscriptions were seen to; the values mean nothing */
-    bool seen;               /* in the present configuration */
+    bool is_configured;      /* in the present configuration */
     int64_t retry_ns;
     struct target *next;
 };
@@ -42,7 +42,7 @@ struct kap_subscriptions {
     struct kap_subscriptions_options opt;
     struct kap_timer timer;
     _Atomic size_t count;
-    kap_mutex work; /* one check at a time; protects the members below */
+    kap_mutex sync_lock; /* one check at a time; protects the members below */
     struct kap_influxdb *client;
     const struct kap_config *config; /* the client's */
     struct target *targets;
@@ -50,18 +50,18 @@ struct kap_subscriptions {
 
 /* --- what one look goes by --- */
 
-struct look {
+struct sync_round {
     struct kap_subscriptions *s;
     struct kap_arena *arena;
     kap_uuid cluster_id, server_id;
     struct kap_subscriptions_member members[MEMBERS_MAX]; /* this member first */
     size_t nmembers;
-    bool leads; /* this member cares for what the cluster shares */
+    bool is_coordinator; /* this member cares for what the cluster shares */
 };
 
-static void take_member(void *ctx, const struct kap_subscriptions_member *m)
+static void add_member(void *ctx, const struct kap_subscriptions_member *m)
 {
-    struct look *l = ctx;
+    struct sync_round *l = ctx;
     if (l->nmembers == MEMBERS_MAX)
         return;
     l->members[l->nmembers++] = (struct kap_subscriptions_member){
@@ -69,7 +69,7 @@ static void take_member(void *ctx, const struct kap_subscriptions_member *m)
     };
 }
 
-static bool is_member(const struct look *l, struct kap_str id)
+static bool is_member(const struct sync_round *l, struct kap_str id)
 {
     for (size_t i = 0; i < l->nmembers; i++)
         if (kap_str_eq(l->members[i].id, id))
@@ -77,7 +77,7 @@ static bool is_member(const struct look *l, struct kap_str id)
     return false;
 }
 
-static void put_self_first(struct look *l)
+static void put_self_first(struct sync_round *l)
 {
     for (size_t i = 1; i < l->nmembers; i++)
         if (kap_str_is(l->members[i].id, l->server_id)) {
@@ -87,16 +87,16 @@ static void put_self_first(struct look *l)
         }
 }
 
-static void look_around(struct look *l)
+static void read_membership(struct sync_round *l)
 {
     const struct kap_subscriptions_options *o = &l->s->opt;
     o->ids(o->ctx, l->cluster_id, l->server_id);
-    o->members(o->ctx, take_member, l);
+    o->members(o->ctx, add_member, l);
     put_self_first(l);
-    l->leads = true;
+    l->is_coordinator = true;
     for (size_t i = 1; i < l->nmembers; i++)
         if (l->members[i].alive && kap_str_cmp(l->members[i].id, l->members[0].id) < 0)
-            l->leads = false;
+            l->is_coordinator = false;
 }
 
 /* --- UDP --- */
@@ -122,7 +122,7 @@ static void close_listener(struct kap_subscriptions *s, struct listener **at)
 static void close_listeners(struct kap_subscriptions *s, struct target *t, bool unused_only)
 {
     for (struct listener **at = &t->listeners; *at;) {
-        if (unused_only && (*at)->used)
+        if (unused_only && (*at)->is_used)
             at = &(*at)->next;
         else
             close_listener(s, at);
@@ -130,8 +130,9 @@ static void close_listeners(struct kap_subscriptions *s, struct target *t, bool 
 }
 
 /* The port that listens for a database and policy; `port` 0: any. */
-static enum kap_status listen_to(struct kap_subscriptions *s, struct target *t, const struct kap_config_influxdb *c,
-                                 const struct kap_subscription *sub, int port, int *ret_port, struct kap_error *err)
+static enum kap_status ensure_listener(struct kap_subscriptions *s, struct target *t,
+                                       const struct kap_config_influxdb *c, const struct kap_subscription *sub,
+                                       int port, int *ret_port, struct kap_error *err)
 {
     struct listener *l = find_listener(t, sub->db, sub->rp);
     if (l && port && kap_udp_port(l->socket) != port)
@@ -153,26 +154,26 @@ static enum kap_status listen_to(struct kap_subscriptions *s, struct target *t, 
         kap_log(KAP_LOG_INFO, "influxdb", "started UDP listener", kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp),
                 kap_kv_i("port", kap_udp_port(socket)));
     }
-    l->used = true;
+    l->is_used = true;
     *ret_port = kap_udp_port(l->socket);
     return KAP_OK;
 }
 
 /* --- one InfluxDB --- */
 
-struct linking {
-    const struct look *look;
-    struct target *t;
-    const struct kap_config_influxdb *c;
-    struct kap_subscribe_options o;
+struct target_sync {
+    const struct sync_round *round;
+    struct target *target;
+    const struct kap_config_influxdb *section;
+    struct kap_subscribe_options options;
     struct kap_subscribe_receiver receivers[MEMBERS_MAX];
-    struct kap_str *gone;
-    bool shared;           /* one member keeps those of all */
-    bool changed;          /* some subscription, just now */
+    struct kap_str *obsolete;
+    bool is_shared;        /* one member keeps those of all */
+    bool has_changed;      /* some subscription, just now */
     struct kap_buf tokens; /* in use, one a line */
 };
 
-static bool listed(const struct kap_config_pairs *pairs, struct kap_str db, struct kap_str rp)
+static bool is_listed(const struct kap_config_pairs *pairs, struct kap_str db, struct kap_str rp)
 {
     for (size_t i = 0; i < pairs->n; i++) {
         if (!kap_str_eq(pairs->v[i].key, db))
@@ -184,11 +185,11 @@ static bool listed(const struct kap_config_pairs *pairs, struct kap_str db, stru
     return false;
 }
 
-static bool wants(void *ctx, struct kap_str db, struct kap_str rp)
+static bool should_subscribe(void *ctx, struct kap_str db, struct kap_str rp)
 {
-    const struct kap_config_influxdb *c = ((const struct linking *)ctx)->c;
-    return (c->subscriptions.n == 0 || listed(&c->subscriptions, db, rp)) &&
-           !listed(&c->excluded_subscriptions, db, rp);
+    const struct kap_config_influxdb *c = ((const struct target_sync *)ctx)->section;
+    return (c->subscriptions.n == 0 || is_listed(&c->subscriptions, db, rp)) &&
+           !is_listed(&c->excluded_subscriptions, db, rp);
 }
 
 static bool is_udp(const struct kap_config_influxdb *c)
@@ -197,162 +198,164 @@ static bool is_udp(const struct kap_config_influxdb *c)
 }
 
 /* Where this server says that it is: for subscriptions, else to other members, else by its name. */
-static struct kap_str own_host(const struct look *look, const struct kap_config_influxdb *c)
+static struct kap_str get_own_host(const struct sync_round *round, const struct kap_config_influxdb *c)
 {
-    const struct kap_subscriptions_options *o = &look->s->opt;
-    const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
+    const struct kap_subscriptions_options *o = &round->s->opt;
+    const struct kap_str advertised = round->nmembers ? round->members[0].api_address : KAP_STR("");
     const struct kap_address a = kap_address_split(advertised);
     if (c->kapacitor_hostname.n)
         return c->kapacitor_hostname;
     return a.has_port ? a.host : o->hostname;
 }
 
-static int64_t own_port(const struct look *look, const struct kap_config_influxdb *c)
+static int64_t get_own_port(const struct sync_round *round, const struct kap_config_influxdb *c)
 {
-    const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
+    const struct kap_str advertised = round->nmembers ? round->members[0].api_address : KAP_STR("");
     const int port = kap_address_read_port(advertised);
     if (c->http_port && !kap_is_shadow()) /* it is the port of the server whose configuration the shadow has */
         return c->http_port;
-    return port > 0 ? port : look->s->opt.http_port;
+    return port > 0 ? port : round->s->opt.http_port;
 }
 
-static struct kap_str name_of(const struct look *look, struct kap_str id)
+static struct kap_str make_subscription_name(const struct sync_round *round, struct kap_str id)
 {
-    return kap_str(kap_arena_printf(look->arena, "kapacitor-%.*s", KAP_STR_ARG(id)));
+    return kap_str(kap_arena_printf(round->arena, "kapacitor-%.*s", KAP_STR_ARG(id)));
 }
 
 /* Members that say that they are at the same address would each be sent everything that comes for one of them. */
-static bool is_receiver(const struct linking *l, struct kap_str host)
+static bool is_receiver(const struct target_sync *l, struct kap_str host)
 {
-    for (size_t i = 0; i < l->o.nreceivers; i++)
+    for (size_t i = 0; i < l->options.nreceivers; i++)
         if (kap_str_eq(l->receivers[i].host, host))
             return true;
     return false;
 }
 
-static void set_up(struct linking *l)
+static void set_plan_options(struct target_sync *l)
 {
-    const struct look *look = l->look;
-    const struct kap_subscriptions_options *so = &look->s->opt;
-    const struct kap_config_influxdb *c = l->c;
-    if (look->nmembers > 1)
-        memcpy(l->t->member_of, look->cluster_id, sizeof l->t->member_of);
+    const struct sync_round *round = l->round;
+    const struct kap_subscriptions_options *so = &round->s->opt;
+    const struct kap_config_influxdb *c = l->section;
+    if (round->nmembers > 1)
+        memcpy(l->target->member_of, round->cluster_id, sizeof l->target->member_of);
     /* The last member of a cluster keeps its subscriptions: points would be lost while they are replaced. */
-    const bool alone = strcmp(l->t->member_of, look->cluster_id) != 0,
+    const bool alone = strcmp(l->target->member_of, round->cluster_id) != 0,
                by_cluster = kap_str_is(c->subscription_mode, "cluster");
-    l->shared = by_cluster && !alone && !is_udp(c);
-    const struct kap_str host = own_host(look, c);
-    l->o = (struct kap_subscribe_options){
+    l->is_shared = by_cluster && !alone && !is_udp(c);
+    const struct kap_str host = get_own_host(round, c);
+    l->options = (struct kap_subscribe_options){
         .protocol = c->subscription_protocol.n ? c->subscription_protocol : KAP_STR("http"),
         .receivers = l->receivers,
         .path = c->subscription_path,
         .host = host,
-        .tokens = so->tokens && !is_udp(c) ? kap_str(l->t->name) : (struct kap_str){ 0 },
-        .wants = wants,
+        .token_prefix = so->tokens && !is_udp(c) ? kap_str(l->target->name) : (struct kap_str){ 0 },
+        .is_wanted = should_subscribe,
         .ctx = l,
     };
-    l->receivers[l->o.nreceivers++] = (struct kap_subscribe_receiver){
-        .name = name_of(look, kap_str(by_cluster && alone ? look->cluster_id : look->server_id)),
-        .host = l->shared ? look->members[0].api_address
-                          : kap_str(kap_arena_printf(look->arena, "%.*s:%lld", KAP_STR_ARG(host),
-                                                     (long long)own_port(look, c)))
+    l->receivers[l->options.nreceivers++] = (struct kap_subscribe_receiver){
+        .name = make_subscription_name(round, kap_str(by_cluster && alone ? round->cluster_id : round->server_id)),
+        .host = l->is_shared ? round->members[0].api_address
+                             : kap_str(kap_arena_printf(round->arena, "%.*s:%lld", KAP_STR_ARG(host),
+                                                        (long long)get_own_port(round, c)))
     };
-    for (size_t i = 1; l->shared && i < look->nmembers; i++)
-        if (!is_receiver(l, look->members[i].api_address))
-            l->receivers[l->o.nreceivers++] = (struct kap_subscribe_receiver){
-                .name = name_of(look, look->members[i].id), .host = look->members[i].api_address
+    for (size_t i = 1; l->is_shared && i < round->nmembers; i++)
+        if (!is_receiver(l, round->members[i].api_address))
+            l->receivers[l->options.nreceivers++] = (struct kap_subscribe_receiver){
+                .name = make_subscription_name(round, round->members[i].id), .host = round->members[i].api_address
             };
 }
 
 /* A removed member that lives on may keep subscriptions under the same name, as a server of its own with
  * subscription-mode "server": so they are dropped once, and not when they were there before us. */
-static bool was_removed(const struct linking *l, struct kap_str id, bool first_look)
+static bool should_drop_removed(const struct target_sync *l, struct kap_str id, bool is_first_sync)
 {
-    const struct kap_subscriptions_options *so = &l->look->s->opt;
+    const struct kap_subscriptions_options *so = &l->round->s->opt;
     static char seen;
-    if (is_member(l->look, id)) {
-        kap_map_del(l->t->removed, id);
+    if (is_member(l->round, id)) {
+        kap_map_del(l->target->removed, id);
         return false;
     }
-    if (!so->removed(so->ctx, id) || kap_map_put(l->t->removed, id, &seen))
+    if (!so->is_removed(so->ctx, id) || kap_map_put(l->target->removed, id, &seen))
         return false;
-    return l->shared || !first_look;
+    return l->is_shared || !is_first_sync;
 }
 
 /* What removed members left behind, and the cluster's own subscriptions from when it was one server, or had one set with
  * all members in it. */
-static void find_gone(struct linking *l, const struct kap_subscribed *have)
+static void find_obsolete(struct target_sync *l, const struct kap_subscribed *existing)
 {
-    const bool first_look = !l->t->removed;
-    if (!l->t->removed)
-        l->t->removed = kap_map_new();
-    l->gone = KAP_ARENA_ARRAY(l->look->arena, struct kap_str, have->n + 1);
-    l->o.gone = l->gone;
-    if (!l->look->leads)
+    const bool is_first_sync = !l->target->removed;
+    if (!l->target->removed)
+        l->target->removed = kap_map_new();
+    l->obsolete = KAP_ARENA_ARRAY(l->round->arena, struct kap_str, existing->n + 1);
+    l->options.obsolete = l->obsolete;
+    if (!l->round->is_coordinator)
         return;
     KAP_AUTO_BUF struct kap_buf removed = { 0 }; /* now, one a line: each has a subscription for every policy */
-    for (size_t i = 0; i < have->n; i++) {
+    for (size_t i = 0; i < existing->n; i++) {
         struct kap_str id;
-        if (!kap_subscribe_server(have->v[i].name, &id))
+        if (!kap_subscribe_parse_name(existing->v[i].name, &id))
             continue;
-        const bool of_cluster = l->look->nmembers > 1 && kap_str_is(id, l->look->cluster_id);
-        if (of_cluster || (removed.n && memmem(removed.p, removed.n, id.p, id.n)) || was_removed(l, id, first_look)) {
-            l->gone[l->o.ngone++] = have->v[i].name;
+        const bool of_cluster = l->round->nmembers > 1 && kap_str_is(id, l->round->cluster_id);
+        if (of_cluster || (removed.n && memmem(removed.p, removed.n, id.p, id.n)) ||
+            should_drop_removed(l, id, is_first_sync)) {
+            l->obsolete[l->options.nobsolete++] = existing->v[i].name;
             kap_buf_add(&removed, id);
             kap_buf_addc(&removed, '\n');
         }
     }
 }
 
-static enum kap_status run_statement(const struct linking *l, const struct kap_buf *text, struct kap_error *err)
+static enum kap_status run_statement(const struct target_sync *l, const struct kap_buf *text, struct kap_error *err)
 {
-    return kap_influxdb_command(l->look->s->client, kap_str(l->t->name), kap_buf_str(text), NULL, err);
+    return kap_influxdb_run_statement(l->round->s->client, kap_str(l->target->name), kap_buf_str(text), NULL, err);
 }
 
-static enum kap_status drop(struct linking *l, const struct kap_subscription *sub, struct kap_error *err)
+static enum kap_status drop_subscription(struct target_sync *l, const struct kap_subscription *sub,
+                                         struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_subscribe_drop_text(sub, &text);
-    kap_log(KAP_LOG_INFO, "influxdb", "unlinking subscription", kap_kv_s("cluster", l->t->name),
+    kap_subscribe_add_drop(sub, &text);
+    kap_log(KAP_LOG_INFO, "influxdb", "unlinking subscription", kap_kv_s("cluster", l->target->name),
             kap_kv_n("name", sub->name), kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp));
-    l->changed = true;
+    l->has_changed = true;
     const enum kap_status st = run_statement(l, &text, err);
     /* A policy, or a database, may be gone with its subscriptions since they were read. */
     return st == KAP_EIO && err && strstr(err->msg, "not found") ? KAP_OK : st;
 }
 
-static enum kap_status new_token(struct linking *l, const struct kap_subscription *sub, struct kap_buf *token,
+static enum kap_status new_token(struct target_sync *l, const struct kap_subscription *sub, struct kap_buf *token,
                                  struct kap_error *err)
 {
-    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
-    if (!l->o.tokens.p)
+    const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
+    if (!l->options.token_prefix.p)
         return KAP_OK;
-    kap_subscribe_new_token(l->o.tokens, token);
+    kap_subscribe_new_token(l->options.token_prefix, token);
     kap_buf_addf(&l->tokens, "%s\n", token->p);
     return tokens->grant(tokens->ctx, kap_buf_str(token), sub->db, sub->rp, err);
 }
 
-static enum kap_status create(struct linking *l, const struct kap_subscription *planned,
-                              const struct kap_subscribe_receiver *receiver, struct kap_error *err)
+static enum kap_status create_subscription(struct target_sync *l, const struct kap_subscription *planned,
+                                           const struct kap_subscribe_receiver *receiver, struct kap_error *err)
 {
-    struct kap_arena *arena = l->look->arena;
+    struct kap_arena *arena = l->round->arena;
     struct kap_subscription sub = *planned;
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     sub.destinations = KAP_ARENA_ARRAY(arena, struct kap_str, 1);
     sub.ndestinations = 1;
-    if (is_udp(l->c)) {
+    if (is_udp(l->section)) {
         int port;
-        KAP_TRY(listen_to(l->look->s, l->t, l->c, &sub, 0, &port, err));
-        sub.destinations[0] = kap_str(kap_arena_printf(arena, "udp://%.*s:%d", KAP_STR_ARG(l->o.host), port));
+        KAP_TRY(ensure_listener(l->round->s, l->target, l->section, &sub, 0, &port, err));
+        sub.destinations[0] = kap_str(kap_arena_printf(arena, "udp://%.*s:%d", KAP_STR_ARG(l->options.host), port));
     } else {
         KAP_TRY(new_token(l, &sub, &token, err));
         KAP_AUTO_BUF struct kap_buf url = { 0 };
-        kap_subscribe_url(&l->o, receiver->host, kap_buf_str(&token), &url);
+        kap_subscribe_add_url(&l->options, receiver->host, kap_buf_str(&token), &url);
         sub.destinations[0] = kap_arena_str(arena, kap_buf_str(&url));
     }
-    kap_subscribe_create_text(&sub, &text);
-    kap_log(KAP_LOG_INFO, "influxdb", "linking subscription", kap_kv_s("cluster", l->t->name),
+    kap_subscribe_add_create(&sub, &text);
+    kap_log(KAP_LOG_INFO, "influxdb", "linking subscription", kap_kv_s("cluster", l->target->name),
             kap_kv_n("name", sub.name), kap_kv_n("db", sub.db), kap_kv_n("rp", sub.rp));
     if (run_statement(l, &text, err) != KAP_OK)
         return kap_wrap(err, "creating sub %.*s for db \"%.*s\" and rp \"%.*s\"", KAP_STR_ARG(sub.name),
@@ -361,23 +364,23 @@ static enum kap_status create(struct linking *l, const struct kap_subscription *
 }
 
 /* Is one that looks right of use? The port it sends to may be taken by another program, the token it shows unknown. */
-static bool works(struct linking *l, const struct kap_subscription *sub)
+static bool is_usable(struct target_sync *l, const struct kap_subscription *sub)
 {
     int port = 0;
-    if (is_udp(l->c))
-        return listen_to(l->look->s, l->t, l->c, sub, kap_subscribe_udp_port(sub->destinations[0]), &port, NULL) ==
-               KAP_OK;
-    if (!l->o.tokens.p)
+    if (is_udp(l->section))
+        return ensure_listener(l->round->s, l->target, l->section, sub, kap_subscribe_udp_port(sub->destinations[0]),
+                               &port, NULL) == KAP_OK;
+    if (!l->options.token_prefix.p)
         return true;
-    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
-    const struct kap_str token = kap_subscribe_token(sub->destinations[0]);
-    if (!tokens->knows(tokens->ctx, token, sub->db))
+    const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
+    const struct kap_str token = kap_subscribe_find_token(sub->destinations[0]);
+    if (!tokens->is_valid(tokens->ctx, token, sub->db))
         return false;
     kap_buf_addf(&l->tokens, "%.*s\n", KAP_STR_ARG(token));
     return true;
 }
 
-static bool in_use(const struct kap_buf *lines, struct kap_str token)
+static bool is_token_in_use(const struct kap_buf *lines, struct kap_str token)
 {
     for (const char *at = lines->p; at && (at = memmem(at, lines->n - (size_t)(at - lines->p), token.p, token.n)); at++)
         if ((at == lines->p || at[-1] == '\n') && at[token.n] == '\n')
@@ -385,17 +388,17 @@ static bool in_use(const struct kap_buf *lines, struct kap_str token)
     return false;
 }
 
-static void revoke_unused(const struct linking *l)
+static void revoke_unused_tokens(const struct target_sync *l)
 {
-    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
+    const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
     struct kap_str *v;
     size_t n;
     struct kap_error err;
-    if (!l->o.tokens.p || !l->look->leads || (l->look->nmembers > 1 && !l->shared))
+    if (!l->options.token_prefix.p || !l->round->is_coordinator || (l->round->nmembers > 1 && !l->is_shared))
         return; /* servers with their own subscriptions share the list: the owner of a token cannot be determined */
-    tokens->list(tokens->ctx, l->look->arena, &v, &n);
+    tokens->list(tokens->ctx, l->round->arena, &v, &n);
     for (size_t i = 0; i < n; i++) {
-        if (!kap_subscribe_token_is_of(v[i], kap_str(l->t->name)) || in_use(&l->tokens, v[i]))
+        if (!kap_subscribe_is_token_for(v[i], kap_str(l->target->name)) || is_token_in_use(&l->tokens, v[i]))
             continue;
         if (tokens->revoke(tokens->ctx, v[i], &err) != KAP_OK)
             kap_log(KAP_LOG_ERROR, "influxdb", "failed to revoke a subscription's token", kap_kv_s("err", err.msg));
@@ -405,7 +408,7 @@ static void revoke_unused(const struct linking *l)
 /* InfluxDB reads its subscriptions when one changes, but misses changes while it reads, and identifies them by
  * name. So a subscription that was dropped and created again at once still sends to its old address, and the last
  * of several changes may have no effect. */
-static void let_influxdb_look(void)
+static void wait_for_influxdb_reload(void)
 {
     kap_sleep(200 * KAP_MS);
 }
@@ -424,56 +427,56 @@ static bool is_dropped(const struct step *steps, size_t n, const struct kap_subs
     return false;
 }
 
-static bool is_host_alive(const struct look *look, struct kap_str host)
+static bool is_host_alive(const struct sync_round *round, struct kap_str host)
 {
-    for (size_t i = 0; i < look->nmembers; i++)
-        if (kap_str_eq(look->members[i].api_address, host))
-            return i == 0 || look->members[i].alive;
+    for (size_t i = 0; i < round->nmembers; i++)
+        if (kap_str_eq(round->members[i].api_address, host))
+            return i == 0 || round->members[i].alive;
     return true;
 }
 
-static bool replaces_for_absent(const struct linking *l, const struct kap_subscribe_action *added,
-                                const struct kap_subscribe_action *dropped)
+static bool renames_for_absent_member(const struct target_sync *l, const struct kap_subscribe_action *added,
+                                      const struct kap_subscribe_action *dropped)
 {
     const struct kap_subscription *old = dropped->subscription, *next = added->subscription;
     if (added->kind != KAP_SUBSCRIBE_CREATE || dropped->kind != KAP_SUBSCRIBE_DROP || old->ndestinations != 1)
         return false;
     const struct kap_str host = added->receiver->host, url = old->destinations[0];
     return !kap_str_eq(old->name, next->name) && kap_str_eq(old->db, next->db) && kap_str_eq(old->rp, next->rp) &&
-           memmem(url.p, url.n, host.p, host.n) && !is_host_alive(l->look, host);
+           memmem(url.p, url.n, host.p, host.n) && !is_host_alive(l->round, host);
 }
 
 /* A server that is being added is listed while it is still a single one. It keeps its own subscription until it is alive as a
  * member, as it would count the points of two twice, and bring them along. */
-static bool awaits_member(const struct linking *l, const struct kap_subscribe_action *actions, size_t n,
-                          const struct kap_subscribe_action *a)
+static bool must_wait_for_member(const struct target_sync *l, const struct kap_subscribe_action *actions, size_t n,
+                                 const struct kap_subscribe_action *a)
 {
     for (size_t i = 0; i < n && a->kind != KAP_SUBSCRIBE_KEEP; i++)
-        if (replaces_for_absent(l, a, &actions[i]) || replaces_for_absent(l, &actions[i], a))
+        if (renames_for_absent_member(l, a, &actions[i]) || renames_for_absent_member(l, &actions[i], a))
             return true;
     return false;
 }
 
 /* Members of a cluster count equal points once. So their new subscriptions are created before others are dropped, and no
  * point is lost. A single server would count the points of that time twice. */
-static size_t plan_steps(struct linking *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
+static size_t plan_steps(struct target_sync *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
 {
     size_t nsteps = 0;
     for (const struct kap_subscribe_action *a = actions; a < actions + n; a++) {
-        if ((a->kind == KAP_SUBSCRIBE_KEEP && works(l, a->subscription)) || awaits_member(l, actions, n, a))
+        if ((a->kind == KAP_SUBSCRIBE_KEEP && is_usable(l, a->subscription)) || must_wait_for_member(l, actions, n, a))
             continue;
         if (a->kind != KAP_SUBSCRIBE_CREATE)
             ret[nsteps++] = (struct step){ a, DROP };
         if (a->kind != KAP_SUBSCRIBE_DROP)
             ret[nsteps++] = (struct step){ a, CREATE };
     }
-    for (size_t i = 0; i < nsteps && l->look->nmembers > 1; i++)
+    for (size_t i = 0; i < nsteps && l->round->nmembers > 1; i++)
         if (ret[i].phase == CREATE && !is_dropped(ret, nsteps, ret[i].action->subscription))
             ret[i].phase = CREATE_FIRST;
     return nsteps;
 }
 
-static enum kap_status run_phase(struct linking *l, const struct step *steps, size_t n, unsigned phase,
+static enum kap_status run_phase(struct target_sync *l, const struct step *steps, size_t n, unsigned phase,
                                  struct kap_error *err)
 {
     size_t left = 0;
@@ -483,20 +486,20 @@ static enum kap_status run_phase(struct linking *l, const struct step *steps, si
     for (const struct step *s = steps; s < steps + n; s++) {
         if (s->phase != phase)
             continue;
-        if (l->changed && (left == all || left == 1))
-            let_influxdb_look();
+        if (l->has_changed && (left == all || left == 1))
+            wait_for_influxdb_reload();
         left--;
-        KAP_TRY(phase == DROP ? drop(l, s->action->subscription, err)
-                              : create(l, s->action->subscription, s->action->receiver, err));
-        l->changed = true;
+        KAP_TRY(phase == DROP ? drop_subscription(l, s->action->subscription, err)
+                              : create_subscription(l, s->action->subscription, s->action->receiver, err));
+        l->has_changed = true;
     }
     return KAP_OK;
 }
 
-static enum kap_status change(struct linking *l, const struct kap_subscribe_action *actions, size_t n,
-                              struct kap_error *err)
+static enum kap_status apply_actions(struct target_sync *l, const struct kap_subscribe_action *actions, size_t n,
+                                     struct kap_error *err)
 {
-    struct step *steps = KAP_ARENA_ARRAY(l->look->arena, struct step, 2 * n + 1);
+    struct step *steps = KAP_ARENA_ARRAY(l->round->arena, struct step, 2 * n + 1);
     const size_t nsteps = plan_steps(l, actions, n, steps);
     for (unsigned phase = 0; phase < PHASES; phase++)
         KAP_TRY(run_phase(l, steps, nsteps, phase, err));
@@ -504,8 +507,8 @@ static enum kap_status change(struct linking *l, const struct kap_subscribe_acti
 }
 
 /* A shadow drops none but its own: one that sends to its address belongs to another server. */
-static enum kap_status check_foreign(const struct linking *l, const struct kap_subscribe_action *actions, size_t n,
-                                     struct kap_error *err)
+static enum kap_status check_drops_only_own(const struct target_sync *l, const struct kap_subscribe_action *actions,
+                                            size_t n, struct kap_error *err)
 {
     for (size_t i = 0; i < n; i++) {
         const struct kap_subscription *sub = actions[i].subscription;
@@ -518,38 +521,39 @@ static enum kap_status check_foreign(const struct linking *l, const struct kap_s
     return KAP_OK;
 }
 
-static enum kap_status carry_out(struct linking *l, const struct kap_subscribed *have, struct kap_error *err)
+static enum kap_status update_subscriptions(struct target_sync *l, const struct kap_subscribed *existing,
+                                            struct kap_error *err)
 {
     struct kap_subscribe_action *actions;
     size_t n, count = 0;
-    for (struct listener *k = l->t->listeners; k; k = k->next)
-        k->used = false;
-    find_gone(l, have);
-    kap_subscribe_plan(have, &l->o, l->look->arena, &actions, &n);
+    for (struct listener *k = l->target->listeners; k; k = k->next)
+        k->is_used = false;
+    find_obsolete(l, existing);
+    kap_subscribe_plan(existing, &l->options, l->round->arena, &actions, &n);
     if (kap_is_shadow())
-        KAP_TRY(check_foreign(l, actions, n, err));
+        KAP_TRY(check_drops_only_own(l, actions, n, err));
     for (size_t i = 0; i < n; i++)
         count += actions[i].receiver == l->receivers; /* which sends to this server */
-    if (!l->shared || l->look->leads)
-        KAP_TRY(change(l, actions, n, err));
-    close_listeners(l->look->s, l->t, true);
-    l->t->count = count;
-    revoke_unused(l);
+    if (!l->is_shared || l->round->is_coordinator)
+        KAP_TRY(apply_actions(l, actions, n, err));
+    close_listeners(l->round->s, l->target, true);
+    l->target->count = count;
+    revoke_unused_tokens(l);
     return KAP_OK;
 }
 
 /* All under a name, unless others are sent the data by them too. */
-static enum kap_status unlink_name(struct linking *l, struct kap_str name, bool mine_only, struct kap_error *err)
+static enum kap_status drop_by_name(struct target_sync *l, struct kap_str name, bool mine_only, struct kap_error *err)
 {
-    struct kap_subscribed have;
-    KAP_TRY(kap_subscribe_read(l->look->s->client, kap_str(l->t->name), l->look->arena, &have, err));
-    for (size_t i = 0; i < have.n; i++)
-        if (kap_str_eq(have.v[i].name, name) && (!mine_only || have.v[i].ndestinations <= 1))
-            KAP_TRY(drop(l, &have.v[i], err));
+    struct kap_subscribed existing;
+    KAP_TRY(kap_subscribe_read(l->round->s->client, kap_str(l->target->name), l->round->arena, &existing, err));
+    for (size_t i = 0; i < existing.n; i++)
+        if (kap_str_eq(existing.v[i].name, name) && (!mine_only || existing.v[i].ndestinations <= 1))
+            KAP_TRY(drop_subscription(l, &existing.v[i], err));
     return KAP_OK;
 }
 
-static void set_name(struct target *t, struct kap_str name)
+static void set_subscription_name(struct target *t, struct kap_str name)
 {
     kap_free(t->subscription);
     t->subscription = name.p ? kap_strndup(name.p, name.n) : NULL;
@@ -568,30 +572,31 @@ static void check_sockets(struct kap_subscriptions *s, struct target *t, const s
     t->udp_buffer = c->udp_buffer;
 }
 
-static enum kap_status link_target(const struct look *look, struct target *t, const struct kap_config_influxdb *c,
-                                   struct kap_error *err)
+static enum kap_status sync_target(const struct sync_round *round, struct target *t,
+                                   const struct kap_config_influxdb *c, struct kap_error *err)
 {
-    struct linking *l = KAP_ARENA_NEW(look->arena, struct linking);
-    struct kap_subscribed have;
-    *l = (struct linking){ .look = look, .t = t, .c = c };
+    struct target_sync *l = KAP_ARENA_NEW(round->arena, struct target_sync);
+    struct kap_subscribed existing;
+    *l = (struct target_sync){ .round = round, .target = t, .section = c };
     if (c->disable_subscriptions) {
         if (t->subscription)
-            KAP_TRY(unlink_name(l, kap_str(t->subscription), false, err));
-        set_name(t, (struct kap_str){ 0 });
-        close_listeners(look->s, t, false);
+            KAP_TRY(drop_by_name(l, kap_str(t->subscription), false, err));
+        set_subscription_name(t, (struct kap_str){ 0 });
+        close_listeners(round->s, t, false);
         t->count = 0;
         return KAP_OK;
     }
-    set_up(l);
-    check_sockets(look->s, t, c);
-    /* The cluster's own name is dropped by the member that leads: see find_gone(). */
+    set_plan_options(l);
+    check_sockets(round->s, t, c);
+    /* The cluster's own name is dropped by the member that leads: see find_obsolete(). */
     if (t->subscription && !kap_str_is(l->receivers[0].name, t->subscription) &&
-        !(look->nmembers > 1 && kap_str_is(name_of(look, kap_str(look->cluster_id)), t->subscription)))
-        KAP_TRY(unlink_name(l, kap_str(t->subscription), true, err));
-    enum kap_status st = kap_subscribe_read(look->s->client, kap_str(t->name), look->arena, &have, err);
+        !(round->nmembers > 1 &&
+          kap_str_is(make_subscription_name(round, kap_str(round->cluster_id)), t->subscription)))
+        KAP_TRY(drop_by_name(l, kap_str(t->subscription), true, err));
+    enum kap_status st = kap_subscribe_read(round->s->client, kap_str(t->name), round->arena, &existing, err);
     if (st == KAP_OK) {
-        set_name(t, l->receivers[0].name);
-        st = carry_out(l, &have, err);
+        set_subscription_name(t, l->receivers[0].name);
+        st = update_subscriptions(l, &existing, err);
     }
     kap_buf_done(&l->tokens);
     return st;
@@ -599,7 +604,7 @@ static enum kap_status link_target(const struct look *look, struct target *t, co
 
 /* --- all of them --- */
 
-static struct target *target_of(struct kap_subscriptions *s, struct kap_str name)
+static struct target *find_or_add_target(struct kap_subscriptions *s, struct kap_str name)
 {
     for (struct target *t = s->targets; t; t = t->next)
         if (kap_str_is(name, t->name))
@@ -624,42 +629,42 @@ static void free_target(struct kap_subscriptions *s, struct target **at)
 }
 
 /* Clusters that are configured no more: with the client that still knows them. */
-static void leave_targets(const struct look *look)
+static void remove_unconfigured_targets(const struct sync_round *round)
 {
-    struct kap_subscriptions *s = look->s;
+    struct kap_subscriptions *s = round->s;
     for (struct target **at = &s->targets; *at;) {
         struct target *t = *at;
-        if (t->seen) {
+        if (t->is_configured) {
             at = &t->next;
             continue;
         }
-        struct linking l = { .look = look, .t = t };
+        struct target_sync l = { .round = round, .target = t };
         struct kap_error err;
-        if (t->subscription && unlink_name(&l, kap_str(t->subscription), false, &err) != KAP_OK)
+        if (t->subscription && drop_by_name(&l, kap_str(t->subscription), false, &err) != KAP_OK)
             kap_log(KAP_LOG_ERROR, "influxdb", "failed to unlink subscriptions for cluster",
                     kap_kv_s("cluster", t->name), kap_kv_s("err", err.msg));
         free_target(s, at);
     }
 }
 
-static void take_config(const struct look *look, const struct kap_config *config)
+static void apply_config(const struct sync_round *round, const struct kap_config *config)
 {
-    struct kap_subscriptions *s = look->s;
+    struct kap_subscriptions *s = round->s;
     size_t n;
     const struct kap_config_influxdb *sections = kap_config_elements(config, "influxdb", &n);
     if (s->config == config)
         return;
     for (struct target *t = s->targets; t; t = t->next)
-        t->seen = false;
+        t->is_configured = false;
     for (size_t i = 0; i < n; i++)
         if (sections[i].enabled)
-            target_of(s, sections[i].name)->seen = true;
-    leave_targets(look);
+            find_or_add_target(s, sections[i].name)->is_configured = true;
+    remove_unconfigured_targets(round);
     s->opt.client_change(s->opt.ctx, s->client, config);
     s->config = config;
 }
 
-static void count_all(struct kap_subscriptions *s)
+static void update_total_count(struct kap_subscriptions *s)
 {
     size_t count = 0;
     for (const struct target *t = s->targets; t; t = t->next)
@@ -668,25 +673,25 @@ static void count_all(struct kap_subscriptions *s)
 }
 
 /* Also sets when each is checked again. The first failure is logged. */
-static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, struct kap_error *err)
+static enum kap_status sync_all(struct kap_subscriptions *s, int64_t *ret_wait_ns, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct look *l = KAP_ARENA_NEW(arena, struct look);
-    *l = (struct look){ .s = s, .arena = arena };
+    struct sync_round *l = KAP_ARENA_NEW(arena, struct sync_round);
+    *l = (struct sync_round){ .s = s, .arena = arena };
     enum kap_status first = KAP_OK;
     size_t n;
     *ret_wait_ns = INT64_MAX;
-    kap_lock(&s->work);
-    look_around(l);
-    take_config(l, s->opt.config(s->opt.ctx));
+    kap_lock(&s->sync_lock);
+    read_membership(l);
+    apply_config(l, s->opt.config(s->opt.ctx));
     const struct kap_config_influxdb *sections = kap_config_elements(s->config, "influxdb", &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_config_influxdb *c = &sections[i];
         struct kap_error why;
         if (!c->enabled)
             continue;
-        struct target *t = target_of(s, c->name);
-        const enum kap_status st = link_target(l, t, c, &why);
+        struct target *t = find_or_add_target(s, c->name);
+        const enum kap_status st = sync_target(l, t, c, &why);
         const bool failed_before = t->retry_ns > 0;
         t->retry_ns = st == KAP_OK ? 0 : KAP_MIN(KAP_MAX(2 * t->retry_ns, RETRY_MIN_NS), RETRY_MAX_NS);
         if (st == KAP_OK && failed_before)
@@ -704,31 +709,31 @@ static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, s
             *err = why;
         first = st;
     }
-    count_all(s);
-    kap_unlock(&s->work);
+    update_total_count(s);
+    kap_unlock(&s->sync_lock);
     return first;
 }
 
 /* --- life --- */
 
 /* At the end of a shadow: nobody will start it again. */
-static void unlink_all(struct kap_subscriptions *s)
+static void drop_all_subscriptions(struct kap_subscriptions *s)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct look *l = KAP_ARENA_NEW(arena, struct look);
-    *l = (struct look){ .s = s, .arena = arena };
-    kap_lock(&s->work);
-    look_around(l);
+    struct sync_round *l = KAP_ARENA_NEW(arena, struct sync_round);
+    *l = (struct sync_round){ .s = s, .arena = arena };
+    kap_lock(&s->sync_lock);
+    read_membership(l);
     for (struct target *t = s->targets; t; t = t->next)
-        t->seen = false;
-    leave_targets(l);
-    kap_unlock(&s->work);
+        t->is_configured = false;
+    remove_unconfigured_targets(l);
+    kap_unlock(&s->sync_lock);
 }
 
-static int64_t run(void *ctx)
+static int64_t on_sync_timer(void *ctx)
 {
     int64_t wait_ns;
-    (void)look(ctx, &wait_ns, NULL);
+    (void)sync_all(ctx, &wait_ns, NULL);
     return wait_ns;
 }
 
@@ -737,14 +742,14 @@ enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *op
 {
     struct kap_subscriptions *s = KAP_NEW(struct kap_subscriptions);
     s->opt = *options;
-    kap_mutex_init(&s->work, "listeners/subscriptions");
+    kap_mutex_init(&s->sync_lock, "listeners/subscriptions");
     s->client = s->opt.client_new(s->opt.ctx, s->opt.config(s->opt.ctx));
-    kap_timer_start(&s->timer, "subscriptions", run, s, 0);
+    kap_timer_start(&s->timer, "subscriptions", on_sync_timer, s, 0);
     *ret = s;
     return KAP_OK;
 }
 
-static int64_t cancel(void *ctx)
+static int64_t cancel_requests(void *ctx)
 {
     kap_influxdb_cancel(((struct kap_subscriptions *)ctx)->client);
     return KAP_TIMER_IDLE;
@@ -754,9 +759,9 @@ static int64_t cancel(void *ctx)
 void kap_subscriptions_stop(struct kap_subscriptions *s)
 {
     struct kap_timer deadline;
-    kap_timer_start(&deadline, "subscriptions", cancel, s, kap_is_shadow() ? UNLINK_S * KAP_S : 0);
+    kap_timer_start(&deadline, "subscriptions", cancel_requests, s, kap_is_shadow() ? UNLINK_S * KAP_S : 0);
     if (kap_timer_stop(&s->timer) && kap_is_shadow())
-        unlink_all(s);
+        drop_all_subscriptions(s);
     kap_timer_stop(&deadline);
     kap_influxdb_cancel(s->client);
 }
@@ -769,11 +774,11 @@ void kap_subscriptions_free(struct kap_subscriptions *s)
     while (s->targets)
         free_target(s, &s->targets);
     kap_influxdb_free(s->client);
-    kap_mutex_destroy(&s->work);
+    kap_mutex_destroy(&s->sync_lock);
     kap_free(s);
 }
 
-void kap_subscriptions_poke(struct kap_subscriptions *s)
+void kap_subscriptions_sync_soon(struct kap_subscriptions *s)
 {
     kap_timer_within(&s->timer, 0);
 }
@@ -781,7 +786,7 @@ void kap_subscriptions_poke(struct kap_subscriptions *s)
 enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err)
 {
     int64_t wait_ns;
-    return look(s, &wait_ns, err);
+    return sync_all(s, &wait_ns, err);
 }
 
 size_t kap_subscriptions_count(struct kap_subscriptions *s)

@@ -34,7 +34,7 @@ struct kap_subscription_tokens {
     enum kap_status (*grant)(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
                              struct kap_error *err);
     enum kap_status (*revoke)(void *ctx, struct kap_str token, struct kap_error *err);
-    bool (*knows)(void *ctx, struct kap_str token, struct kap_str db);
+    bool (*is_valid)(void *ctx, struct kap_str token, struct kap_str db);
     void (*list)(void *ctx, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n);
 };
 
@@ -49,7 +49,7 @@ struct kap_subscriptions_options {
     /* This member first. */
     void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx);
     /* Was a server a member of this cluster, and removed? */
-    bool (*removed)(void *ctx, struct kap_str id);
+    bool (*is_removed)(void *ctx, struct kap_str id);
     struct kap_str hostname;
     int http_port;
     struct kap_udp *udp;
@@ -62,7 +62,7 @@ enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *op
 void kap_subscriptions_stop(struct kap_subscriptions *s); /* looks no more, cuts off what is under way */
 void kap_subscriptions_free(struct kap_subscriptions *s);
 /* Something changed: look again soon. Does not wait. */
-void kap_subscriptions_poke(struct kap_subscriptions *s);
+void kap_subscriptions_sync_soon(struct kap_subscriptions *s);
 /* Looks again and waits for it. "linking cluster NAME: ..". */
 enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err);
 size_t kap_subscriptions_count(struct kap_subscriptions *s);

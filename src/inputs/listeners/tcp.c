@@ -14,9 +14,9 @@ enum { EVENTS = 32, CONNECTIONS_MAX = 4096, READ_BYTES = 64 << 10 };
 
 struct listener {
     int fd;
-    bool quiet;
+    bool is_quiet;
     char *bind, *db, *rp;
-    kap_take_fn take;
+    kap_parse_input_fn parse;
     const void *protocol;
     struct kap_tcp_stats stats; /* guarded by the lock */
     struct listener *next;
@@ -26,81 +26,82 @@ struct connection { /* the thread's own */
     int fd;
     struct listener *listener;
     struct kap_buf in;
-    struct connection *next, **at;
+    struct connection *next, **prev_link;
 };
 
 struct kap_tcp {
     struct kap_point_intake *intake;
     int epoll, wake;
     pthread_t thread;
-    bool running;
+    bool is_running;
     kap_mutex lock;
     struct listener *listeners, **last;
     struct connection *connections;
-    bool stopping;
+    bool is_stopping;
 };
 
 /* ---- connections ---- */
 
-static void hang_up(struct kap_tcp *t, struct connection *c)
+static void close_connection(struct kap_tcp *t, struct connection *c)
 {
     kap_lock(&t->lock);
     c->listener->stats.connections--;
     kap_unlock(&t->lock);
-    *c->at = c->next;
+    *c->prev_link = c->next;
     if (c->next)
-        c->next->at = c->at;
+        c->next->prev_link = c->prev_link;
     close(c->fd);
     kap_buf_done(&c->in);
     kap_free(c);
 }
 
-static void report_wrong(const struct listener *l, const char *why)
+static void log_parse_error(const struct listener *l, const char *why)
 {
-    if (l->quiet)
+    if (l->is_quiet)
         return;
     kap_log_often(KAP_LOG_ERROR, l->stats.service, "failed to parse points", kap_kv_s("bind", l->bind),
                   kap_kv_s("err", why));
 }
 
-static void write_points(struct kap_tcp *t, struct listener *l, struct kap_taken *taken, size_t bytes)
+static void write_points(struct kap_tcp *t, struct listener *l, struct kap_parsed_input *parsed, size_t bytes)
 {
     const struct kap_write w = {
-        .db = kap_str(l->db), .rp = kap_str(l->rp), .precision = KAP_STR("n"), .body = kap_buf_str(&taken->lines)
+        .db = kap_str(l->db), .rp = kap_str(l->rp), .precision = KAP_STR("n"), .body = kap_buf_str(&parsed->lines)
     };
     struct kap_error err;
     size_t points = 0;
-    if (taken->wrong)
-        report_wrong(l, taken->why.msg);
-    if (taken->lines.n && kap_intake_write(t->intake, &w, &points, &err) != KAP_OK)
-        report_wrong(l, err.msg);
+    if (parsed->invalid)
+        log_parse_error(l, parsed->first_error.msg);
+    if (parsed->lines.n && kap_intake_write(t->intake, &w, &points, &err) != KAP_OK)
+        log_parse_error(l, err.msg);
     kap_lock(&t->lock);
     l->stats.bytes_rx += (int64_t)bytes;
     l->stats.points_rx += (int64_t)points;
-    l->stats.points_parse_fail += (int64_t)taken->wrong;
+    l->stats.points_parse_fail += (int64_t)parsed->invalid;
     kap_unlock(&t->lock);
 }
 
 /* Takes what is complete. False: the connection is of no use any more. */
-static bool take(struct kap_tcp *t, struct connection *c)
+static bool process_input(struct kap_tcp *t, struct connection *c)
 {
-    bool goes_on = true;
+    bool stays_open = true;
     size_t at = 0;
-    for (size_t n = 1; n && goes_on && at < c->in.n; at += n) {
-        struct kap_taken taken = { 0 };
+    for (size_t n = 1; n && stays_open && at < c->in.n; at += n) {
+        struct kap_parsed_input parsed = { 0 };
         const struct kap_str rest = kap_strn(c->in.p + at, c->in.n - at);
-        n = c->listener->take(c->listener->protocol, rest, kap_clock_wall(&kap_clock_system), &taken);
-        write_points(t, c->listener, &taken, n);
-        goes_on = !taken.hang_up;
-        if (taken.reply.n) /* short; a client that does not read it is not waited for */
-            goes_on = send(c->fd, taken.reply.p, taken.reply.n, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 && goes_on;
-        kap_buf_done(&taken.lines);
-        kap_buf_done(&taken.reply);
+        n = c->listener->parse(c->listener->protocol, rest, kap_clock_wall(&kap_clock_system), &parsed);
+        write_points(t, c->listener, &parsed, n);
+        stays_open = !parsed.should_close;
+        if (parsed.response.n) /* short; a client that does not read it is not waited for */
+            stays_open = send(c->fd, parsed.response.p, parsed.response.n, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 &&
+                         stays_open;
+        kap_buf_done(&parsed.lines);
+        kap_buf_done(&parsed.response);
     }
     if (at)
         memmove(c->in.p, c->in.p + at, c->in.n - at);
     c->in.n -= at;
-    return goes_on;
+    return stays_open;
 }
 
 static void read_connection(struct kap_tcp *t, struct connection *c)
@@ -111,34 +112,34 @@ static void read_connection(struct kap_tcp *t, struct connection *c)
         return;
     if (n > 0)
         c->in.n += (size_t)n;
-    if (n <= 0 || !take(t, c))
-        hang_up(t, c);
+    if (n <= 0 || !process_input(t, c))
+        close_connection(t, c);
 }
 
-static void accept_one(struct kap_tcp *t, struct listener *l)
+static void accept_connection(struct kap_tcp *t, struct listener *l)
 {
     const int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
         return;
     kap_lock(&t->lock);
-    const bool room = l->stats.connections < CONNECTIONS_MAX;
-    l->stats.connections += room;
+    const bool has_capacity = l->stats.connections < CONNECTIONS_MAX;
+    l->stats.connections += has_capacity;
     kap_unlock(&t->lock);
-    if (!room) {
+    if (!has_capacity) {
         close(fd);
         return;
     }
     struct connection *c = KAP_NEW(struct connection);
-    *c = (struct connection){ .fd = fd, .listener = l, .next = t->connections, .at = &t->connections };
+    *c = (struct connection){ .fd = fd, .listener = l, .next = t->connections, .prev_link = &t->connections };
     if (c->next)
-        c->next->at = &c->next;
+        c->next->prev_link = &c->next;
     t->connections = c;
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
     if (epoll_ctl(t->epoll, EPOLL_CTL_ADD, fd, &event) != 0)
-        hang_up(t, c);
+        close_connection(t, c);
 }
 
-static struct listener *as_listener(struct kap_tcp *t, const void *p)
+static struct listener *find_listener(struct kap_tcp *t, const void *p)
 {
     kap_lock(&t->lock);
     struct listener *l = t->listeners;
@@ -148,21 +149,21 @@ static struct listener *as_listener(struct kap_tcp *t, const void *p)
     return l;
 }
 
-static void *run(void *arg)
+static void *serve_sockets(void *arg)
 {
     struct kap_tcp *t = arg;
     struct epoll_event events[EVENTS];
     for (;;) {
         const int n = epoll_wait(t->epoll, events, EVENTS, -1);
         kap_lock(&t->lock);
-        const bool stopping = t->stopping;
+        const bool stopping = t->is_stopping;
         kap_unlock(&t->lock);
         if (stopping || (n < 0 && errno != EINTR))
             return NULL;
         for (int i = 0; i < n; i++) { /* one event for each: none is about a connection that was just closed */
-            struct listener *l = as_listener(t, events[i].data.ptr);
+            struct listener *l = find_listener(t, events[i].data.ptr);
             if (l)
-                accept_one(t, l);
+                accept_connection(t, l);
             else if (events[i].data.ptr)
                 read_connection(t, events[i].data.ptr);
         }
@@ -181,8 +182,8 @@ enum kap_status kap_tcp_new(struct kap_point_intake *intake, struct kap_tcp **re
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     kap_mutex_init(&t->lock, "listeners/tcp");
     if (t->epoll >= 0 && t->wake >= 0 && epoll_ctl(t->epoll, EPOLL_CTL_ADD, t->wake, &wake) == 0)
-        t->running = kap_thread_start(&t->thread, "tcp input", run, t) == 0;
-    if (!t->running) {
+        t->is_running = kap_thread_start(&t->thread, "tcp input", serve_sockets, t) == 0;
+    if (!t->is_running) {
         kap_tcp_free(t);
         return kap_fail(err, KAP_EINTERNAL, "the TCP input cannot be set up: %s", strerror(errno));
     }
@@ -192,14 +193,14 @@ enum kap_status kap_tcp_new(struct kap_point_intake *intake, struct kap_tcp **re
 
 void kap_tcp_stop(struct kap_tcp *t)
 {
-    if (!t || !t->running)
+    if (!t || !t->is_running)
         return;
     kap_lock(&t->lock);
-    t->stopping = true;
+    t->is_stopping = true;
     kap_unlock(&t->lock);
     (void)!write(t->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
     kap_thread_join(t->thread);
-    t->running = false;
+    t->is_running = false;
 }
 
 static void free_listener(struct listener *l)
@@ -218,7 +219,7 @@ void kap_tcp_free(struct kap_tcp *t)
         return;
     kap_tcp_stop(t);
     while (t->connections)
-        hang_up(t, t->connections);
+        close_connection(t, t->connections);
     for (struct listener *l = t->listeners, *next; l; l = next) {
         next = l->next;
         free_listener(l);
@@ -251,7 +252,7 @@ enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *
 {
     struct addrinfo *list;
     int fd = -1, why = 0;
-    KAP_TRY(kap_resolve(o->bind, SOCK_STREAM, &list, err));
+    KAP_TRY(kap_resolve_bind_address(o->bind, SOCK_STREAM, &list, err));
     for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
         fd = listen_at(a);
         why = errno;
@@ -261,10 +262,10 @@ enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *
         return kap_fail(err, KAP_EIO, "listen tcp %.*s: %s", KAP_STR_ARG(o->bind), strerror(why));
     struct listener *l = KAP_NEW(struct listener);
     l->fd = fd;
-    l->quiet = o->quiet;
+    l->is_quiet = o->is_quiet;
     l->db = kap_strndup(o->db.p, o->db.n);
     l->rp = kap_strndup(o->rp.p, o->rp.n);
-    l->take = o->take;
+    l->parse = o->parse;
     l->protocol = o->protocol;
     l->bind = kap_strndup(o->bind.p, o->bind.n);
     l->stats = (struct kap_tcp_stats){ .service = o->service, .bind = l->bind };
@@ -278,7 +279,7 @@ enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "listen tcp %.*s: %s", KAP_STR_ARG(o->bind), strerror(errno));
 }
 
-void kap_tcp_each(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx)
+void kap_tcp_visit_stats(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx)
 {
     kap_lock(&t->lock);
     for (const struct listener *l = t->listeners; l; l = l->next)

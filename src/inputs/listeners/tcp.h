@@ -17,9 +17,9 @@ struct kap_tcp_options {
     struct kap_str bind; /* "host:port", ":port"; port 0: any free one */
     struct kap_str db, rp;
     const char *service; /* in the log and in statistics */
-    bool quiet;          /* does not log what cannot be understood */
-    kap_take_fn take;
-    const void *protocol; /* of take(); borrowed until freed */
+    bool is_quiet;       /* does not log what cannot be understood */
+    kap_parse_input_fn parse;
+    const void *protocol; /* of process_input(); borrowed until freed */
 };
 /* KAP_EIO: "listen tcp :2003: Address already in use". */
 enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *options, int *ret_port,
@@ -29,6 +29,6 @@ struct kap_tcp_stats {
     const char *service, *bind;
     int64_t connections, bytes_rx, points_rx, points_parse_fail;
 };
-void kap_tcp_each(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx);
+void kap_tcp_visit_stats(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx);
 
 #endif

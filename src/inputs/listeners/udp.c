@@ -15,20 +15,20 @@
 
 #define DATAGRAM_BYTES 65536
 #define EVENTS 16
-#define IN_A_ROW 64 /* datagrams of one socket before the others have their turn */
+#define READS_PER_TURN 64 /* datagrams of one socket before the others have their turn */
 
 struct kap_udp_socket {
     int fd, port;
     char *bind, *db, *rp;
     const char *service;
     bool is_subscription;
-    kap_take_fn take;
+    kap_parse_input_fn parse;
     const void *protocol;
-    bool lines;
-    int64_t buffer;  /* datagrams that may wait */
-    int64_t waiting; /* guarded by the lock, as all below */
-    bool full;       /* not read from until there is room */
-    bool closing;
+    bool needs_newline;
+    int64_t max_queued; /* datagrams that may wait */
+    int64_t queued;     /* guarded by the lock, as all below */
+    bool is_full;       /* not read from until there is room */
+    bool is_closing;
     struct kap_udp_stats stats;
     struct kap_udp_socket *next;
 };
@@ -44,21 +44,21 @@ struct kap_udp {
     struct kap_point_intake *intake;
     int epoll, wake;
     pthread_t reader;
-    bool reads;
+    bool has_reader;
     struct kap_timer writer;
     kap_mutex lock;
     pthread_cond_t idle;
     struct kap_udp_socket *sockets, **last;
     const struct kap_udp_socket *read_from, *written_from; /* right now, by the threads */
     struct datagram *queue, **queue_end;
-    bool stopping;
+    bool is_stopping;
     char datagram[DATAGRAM_BYTES];
 };
 
 /* --- the thread that reads --- */
 
 /* With the lock held. */
-static void listen_for(const struct kap_udp *u, struct kap_udp_socket *s, uint32_t events)
+static void set_epoll_events(const struct kap_udp *u, struct kap_udp_socket *s, uint32_t events)
 {
     struct epoll_event event = { .events = events, .data.ptr = s };
     (void)epoll_ctl(u->epoll, EPOLL_CTL_MOD, s->fd, &event);
@@ -77,16 +77,16 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     *u->queue_end = d;
     u->queue_end = &d->next;
     s->stats.bytes_rx += (int64_t)bytes;
-    const bool full = ++s->waiting >= s->buffer;
-    s->full = full;
+    const bool full = ++s->queued >= s->max_queued;
+    s->is_full = full;
     if (full)
-        listen_for(u, s, 0);
+        set_epoll_events(u, s, 0);
     kap_unlock(&u->lock);
     return !full;
 }
 
 /* False: nothing (more) to read. */
-static bool read_one(struct kap_udp *u, struct kap_udp_socket *s)
+static bool read_datagram(struct kap_udp *u, struct kap_udp_socket *s)
 {
     const ssize_t n = recv(s->fd, u->datagram, sizeof u->datagram, MSG_DONTWAIT);
     if (n >= 0)
@@ -103,7 +103,7 @@ static bool is_open(const struct kap_udp *u, const struct kap_udp_socket *socket
 {
     for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)
         if (s == socket)
-            return !s->closing;
+            return !s->is_closing;
     return false;
 }
 
@@ -111,10 +111,10 @@ static bool is_open(const struct kap_udp *u, const struct kap_udp_socket *socket
 static void read_socket(struct kap_udp *u, struct kap_udp_socket *s)
 {
     kap_lock(&u->lock);
-    const bool open = is_open(u, s) && !s->full;
+    const bool open = is_open(u, s) && !s->is_full;
     u->read_from = open ? s : NULL;
     kap_unlock(&u->lock);
-    for (int i = 0; open && i < IN_A_ROW && read_one(u, s); i++)
+    for (int i = 0; open && i < READS_PER_TURN && read_datagram(u, s); i++)
         continue;
     kap_lock(&u->lock);
     u->read_from = NULL;
@@ -129,7 +129,7 @@ static void *run_reader(void *arg)
     for (;;) {
         const int n = epoll_wait(u->epoll, events, EVENTS, -1);
         kap_lock(&u->lock);
-        const bool stopping = u->stopping;
+        const bool stopping = u->is_stopping;
         kap_unlock(&u->lock);
         if (stopping || (n < 0 && errno != EINTR))
             return NULL;
@@ -141,13 +141,13 @@ static void *run_reader(void *arg)
 
 /* --- the timer that hands over to the engine --- */
 
-static void count(struct kap_udp_stats *st, enum kap_status how, int64_t points)
+static void count_write(struct kap_udp_stats *st, enum kap_status status, int64_t points)
 {
     st->points_rx += points;
     st->points_tx += points;
-    if (how == KAP_EINVAL)
+    if (status == KAP_EINVAL)
         st->points_parse_fail++;
-    else if (how != KAP_OK)
+    else if (status != KAP_OK)
         st->tx_fail++;
 }
 
@@ -158,33 +158,34 @@ static void log_parse_error(const struct kap_udp_socket *s, const char *why)
 
 /* *ret_wrong: readings of another protocol that could not be understood. */
 static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *d, size_t *ret_points,
-                                      size_t *ret_wrong)
+                                      size_t *ret_invalid)
 {
     const struct kap_udp_socket *s = d->socket;
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input parsed = { 0 };
     struct kap_error err;
-    if (s->take)
-        (void)s->take(s->protocol, kap_strn(d->text, d->n + s->lines), kap_clock_wall(&kap_clock_system), &taken);
-    if (taken.wrong)
-        log_parse_error(s, taken.why.msg);
+    if (s->parse)
+        (void)s->parse(s->protocol, kap_strn(d->text, d->n + s->needs_newline), kap_clock_wall(&kap_clock_system),
+                       &parsed);
+    if (parsed.invalid)
+        log_parse_error(s, parsed.first_error.msg);
     const struct kap_write w = { .db = kap_str(s->db),
                                  .rp = kap_str(s->rp),
                                  .precision = KAP_STR("n"),
                                  .is_subscribed = s->is_subscription,
-                                 .body = s->take ? kap_buf_str(&taken.lines) : kap_strn(d->text, d->n) };
+                                 .body = s->parse ? kap_buf_str(&parsed.lines) : kap_strn(d->text, d->n) };
     const enum kap_status st = kap_intake_write(u->intake, &w, ret_points, &err);
     if (st == KAP_EINVAL)
         log_parse_error(s, err.msg);
-    *ret_wrong = taken.wrong;
-    kap_buf_done(&taken.lines);
-    kap_buf_done(&taken.reply);
+    *ret_invalid = parsed.invalid;
+    kap_buf_done(&parsed.lines);
+    kap_buf_done(&parsed.response);
     return st;
 }
 
 /* With the lock held; NULL: there is none. */
-static struct datagram *take_next(struct kap_udp *u)
+static struct datagram *dequeue(struct kap_udp *u)
 {
-    struct datagram *d = u->stopping ? NULL : u->queue;
+    struct datagram *d = u->is_stopping ? NULL : u->queue;
     if (d == NULL)
         return NULL;
     u->queue = d->next;
@@ -199,19 +200,19 @@ static int64_t run_writer(void *arg)
     struct kap_udp *u = arg;
     struct datagram *d;
     kap_lock(&u->lock);
-    while ((d = take_next(u)) != NULL) {
+    while ((d = dequeue(u)) != NULL) {
         struct kap_udp_socket *s = d->socket;
-        size_t points = 0, wrong = 0;
+        size_t points = 0, invalid = 0;
         kap_unlock(&u->lock);
-        const enum kap_status st = write_datagram(u, d, &points, &wrong);
+        const enum kap_status st = write_datagram(u, d, &points, &invalid);
         kap_free(d);
         kap_lock(&u->lock);
-        count(&s->stats, st, (int64_t)points);
-        s->stats.points_parse_fail += (int64_t)wrong;
-        s->waiting--;
-        if (s->full && !s->closing) {
-            s->full = false;
-            listen_for(u, s, EPOLLIN);
+        count_write(&s->stats, st, (int64_t)points);
+        s->stats.points_parse_fail += (int64_t)invalid;
+        s->queued--;
+        if (s->is_full && !s->is_closing) {
+            s->is_full = false;
+            set_epoll_events(u, s, EPOLLIN);
         }
         u->written_from = NULL;
         pthread_cond_broadcast(&u->idle);
@@ -221,7 +222,7 @@ static int64_t run_writer(void *arg)
 }
 
 /* What waits of a socket, or of all (NULL). */
-static void drop_waiting(struct kap_udp *u, const struct kap_udp_socket *s)
+static void drop_queued(struct kap_udp *u, const struct kap_udp_socket *s)
 {
     struct datagram **at = &u->queue;
     while (*at) {
@@ -251,8 +252,8 @@ enum kap_status kap_udp_new(struct kap_point_intake *intake, struct kap_udp **re
     pthread_cond_init(&u->idle, NULL);
     kap_timer_start(&u->writer, "udp-write", run_writer, u, KAP_TIMER_IDLE);
     if (u->epoll >= 0 && u->wake >= 0 && epoll_ctl(u->epoll, EPOLL_CTL_ADD, u->wake, &wake) == 0)
-        u->reads = kap_thread_start(&u->reader, "udp", run_reader, u) == 0;
-    if (!u->reads) {
+        u->has_reader = kap_thread_start(&u->reader, "udp", run_reader, u) == 0;
+    if (!u->has_reader) {
         kap_udp_free(u);
         return kap_fail(err, KAP_EINTERNAL, "the UDP input cannot be set up: %s", strerror(errno));
     }
@@ -273,13 +274,13 @@ static void free_socket(struct kap_udp_socket *s)
 void kap_udp_stop(struct kap_udp *u)
 {
     kap_lock(&u->lock);
-    u->stopping = true;
+    u->is_stopping = true;
     kap_unlock(&u->lock);
-    if (u->reads) {
+    if (u->has_reader) {
         (void)!write(u->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
         kap_thread_join(u->reader);
     }
-    u->reads = false;
+    u->has_reader = false;
     kap_timer_stop(&u->writer);
 }
 
@@ -288,7 +289,7 @@ void kap_udp_free(struct kap_udp *u)
     if (!u)
         return;
     kap_udp_stop(u);
-    drop_waiting(u, NULL);
+    drop_queued(u, NULL);
     while (u->sockets) {
         struct kap_udp_socket *s = u->sockets;
         u->sockets = s->next;
@@ -327,7 +328,7 @@ static enum kap_status open_fd(const struct kap_udp_options *o, int *ret, struct
 {
     struct addrinfo *list;
     int fd = -1, why = 0;
-    KAP_TRY(kap_resolve(o->bind, SOCK_DGRAM, &list, err));
+    KAP_TRY(kap_resolve_bind_address(o->bind, SOCK_DGRAM, &list, err));
     for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
         fd = bind_socket(a, o);
         why = errno;
@@ -347,14 +348,14 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
     struct kap_udp_socket *s = KAP_NEW(struct kap_udp_socket);
     s->fd = fd;
     s->port = kap_socket_port(fd);
-    s->buffer = KAP_MAX(o->buffer, 1);
+    s->max_queued = KAP_MAX(o->buffer, 1);
     s->db = kap_strndup(o->db.p, o->db.n);
     s->rp = kap_strndup(o->rp.p, o->rp.n);
     s->service = s->stats.service = o->service ? o->service : "udp";
     s->is_subscription = o->is_subscription;
-    s->take = o->take;
+    s->parse = o->parse;
     s->protocol = o->protocol;
-    s->lines = o->lines;
+    s->needs_newline = o->needs_newline;
     s->bind = kap_asprintf("%.*s:%d", KAP_STR_ARG(kap_address_split(o->bind).host), s->port);
     s->stats.bind = s->bind;
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = s };
@@ -376,11 +377,11 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
 void kap_udp_close(struct kap_udp *u, struct kap_udp_socket *s)
 {
     kap_lock(&u->lock);
-    s->closing = true;
+    s->is_closing = true;
     (void)epoll_ctl(u->epoll, EPOLL_CTL_DEL, s->fd, NULL);
     while (u->read_from == s || u->written_from == s)
         kap_cond_wait(&u->idle, &u->lock);
-    drop_waiting(u, s);
+    drop_queued(u, s);
     struct kap_udp_socket **at = &u->sockets;
     while (*at != s)
         at = &(*at)->next;
@@ -396,7 +397,7 @@ int kap_udp_port(const struct kap_udp_socket *s)
     return s->port;
 }
 
-void kap_udp_each(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx)
+void kap_udp_visit_stats(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx)
 {
     kap_lock(&u->lock);
     for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)

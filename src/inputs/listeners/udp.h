@@ -25,9 +25,9 @@ struct kap_udp_options {
     int64_t read_buffer_bytes; /* of the socket; 0: the system's */
     int64_t buffer;            /* datagrams that may wait; at least 1 */
     const char *service;       /* in the log; NULL: "udp" */
-    kap_take_fn take;          /* NULL: it is line protocol */
+    kap_parse_input_fn parse;  /* NULL: it is line protocol */
     const void *protocol;      /* of take(); borrowed until the socket is closed */
-    bool lines;                /* take() wants whole lines: the last one of a datagram may lack its end */
+    bool needs_newline;        /* take() wants whole lines: the last one of a datagram may lack its end */
     bool is_subscription;      /* of InfluxDB */
 };
 /* *ret is u's until kap_udp_close(). KAP_EIO: "listen udp :9100: Address already in use". */
@@ -42,6 +42,6 @@ struct kap_udp_stats {
     int64_t points_rx, bytes_rx, points_parse_fail, read_fail, points_tx, tx_fail;
 };
 /* Of each socket, in the order they were opened. */
-void kap_udp_each(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx);
+void kap_udp_visit_stats(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx);
 
 #endif

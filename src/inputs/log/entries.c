@@ -21,31 +21,32 @@ struct __attribute__((packed)) head {
 _Static_assert(sizeof(struct head) == KAP_ENTRY_HEAD_BYTES && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "it is written as it stands in memory");
 
-static uint32_t checksum_of(struct kap_str entry)
+static uint32_t compute_checksum(struct kap_str entry)
 {
     const size_t own = sizeof(uint32_t);
     return ~crc32_iscsi((unsigned char *)(uintptr_t)entry.p + own, (int)(entry.n - own), UINT32_MAX);
 }
 
-static struct kap_segment_record describe(const char *head)
+static struct kap_segment_record describe_entry(const char *head)
 {
     struct head h;
     memcpy(&h, head, sizeof h);
-    return (struct kap_segment_record){ { head, sizeof h + h.n }, h.time_ns, .begins = h.kind == KAP_ENTRY_BEGIN };
+    return (
+        struct kap_segment_record){ { head, sizeof h + h.n }, h.time_ns, .begins_segment = h.kind == KAP_ENTRY_BEGIN };
 }
 
 static bool is_intact(struct kap_str entry)
 {
-    return entry.n <= INT_MAX && kap_le32_at(entry.p) == checksum_of(entry);
+    return entry.n <= INT_MAX && kap_le32_at(entry.p) == compute_checksum(entry);
 }
 
 const struct kap_segment_format kap_log_format = {
     .suffix = ".open",
     .sealed_suffix = ".log",
-    .first_line = KAP_SEGMENT_FORM,
+    .first_line = KAP_LOG_FIRST_LINE,
     .is_ordered = true,
     .record_head_bytes = KAP_ENTRY_HEAD_BYTES,
-    .describe = describe,
+    .describe = describe_entry,
     .is_intact = is_intact,
 };
 
@@ -57,8 +58,8 @@ void kap_entry_put_head(struct kap_buf *out, const struct kap_entry *e)
 
 size_t kap_entry_finish(char *at)
 {
-    const struct kap_str entry = describe(at).bytes;
-    const uint32_t checksum = checksum_of(entry);
+    const struct kap_str entry = describe_entry(at).bytes;
+    const uint32_t checksum = compute_checksum(entry);
     memcpy(at, &checksum, sizeof checksum);
     return entry.n;
 }
@@ -82,11 +83,11 @@ bool kap_entry_next(struct kap_segment_reader *from, struct kap_entry *ret)
 /* --- summaries --- */
 
 /* Each family was named in some bytes of its segment, so `most` bounds their numbers. */
-static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t most)
+static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t family_limit)
 {
     for (size_t n = kap_get_count(in, "spans"); n > 0; n--) {
         const struct kap_logged_span span = kap_logged_get_span(in);
-        if (span.family >= most)
+        if (span.family >= family_limit)
             kap_reader_fail(in, "family");
         if (in->bad)
             return;
@@ -100,7 +101,7 @@ static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t
     }
 }
 
-static void add_names(struct kap_log_summary *s, uint64_t at)
+static void add_names_offset(struct kap_log_summary *s, uint64_t at)
 {
     KAP_GROW(s->names, s->names_cap, s->nnames + 1);
     s->names[s->nnames++] = at;
@@ -109,8 +110,8 @@ static void add_names(struct kap_log_summary *s, uint64_t at)
 static void set_tick(struct kap_log_summary *s, struct kap_reader *in)
 {
     s->tick_ns = kap_get_i64(in, "time");
-    kap_buf_reset(&s->unanswered);
-    kap_buf_add(&s->unanswered, in->in);
+    kap_buf_reset(&s->unfinished_queries);
+    kap_buf_add(&s->unfinished_queries, in->in);
 }
 
 static void follow_bookmarks(struct kap_log_summary *s, const struct kap_entry *e)
@@ -140,7 +141,7 @@ void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct ka
     else if (e->kind == KAP_ENTRY_COMPLETE_AFTER)
         s->complete_after_ns = kap_get_i64(&(struct kap_reader){ .in = e->body }, "position");
     else if (e->kind == KAP_ENTRY_NAMES)
-        add_names(s, at);
+        add_names_offset(s, at);
     else if (kap_entry_has_points(e))
         add_spans(s, &(struct kap_reader){ .in = e->body }, at);
 }
@@ -159,7 +160,7 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
         kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
-    kap_buf_add(&body, kap_buf_str(&s->unanswered));
+    kap_buf_add(&body, kap_buf_str(&s->unfinished_queries));
     kap_add_le32(&body, (uint32_t)(body.n + sizeof(uint32_t)));
     const size_t at = out->n;
     kap_entry_put_head(out, &(struct kap_entry){ .kind = KAP_ENTRY_SUMMARY, .body.n = body.n });
@@ -178,7 +179,7 @@ static bool find_summary(struct kap_segment_reader *from, struct kap_str *ret)
     const bool has = n >= size.n && kap_entry_next(from, &e) && e.kind == KAP_ENTRY_SUMMARY && e.body.n == n;
     if (has)
         *ret = kap_strn(e.body.p, n - size.n);
-    kap_segment_seek(from, KAP_SEGMENT_FORM_BYTES);
+    kap_segment_seek(from, KAP_LOG_FIRST_LINE_BYTES);
     return has;
 }
 
@@ -195,8 +196,8 @@ bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summar
     ret->tick_ns = (int64_t)kap_get_u64(&in, "time");
     add_spans(ret, &in, from->bytes);
     for (size_t n = kap_get_count(&in, "names"); n > 0; n--)
-        add_names(ret, at += kap_get_u64(&in, "names"));
-    kap_buf_add(&ret->unanswered, in.in);
+        add_names_offset(ret, at += kap_get_u64(&in, "names"));
+    kap_buf_add(&ret->unfinished_queries, in.in);
     if (in.bad)
         kap_log_summary_done(ret);
     return !in.bad;
@@ -215,7 +216,7 @@ void kap_log_summary_done(struct kap_log_summary *s)
 {
     kap_free(s->spans);
     kap_free(s->names);
-    kap_buf_done(&s->unanswered);
+    kap_buf_done(&s->unfinished_queries);
     kap_buf_done(&s->bookmarks);
     kap_buf_done(&s->next_bookmark);
     *s = (struct kap_log_summary){ 0 };

@@ -18,8 +18,8 @@
 #include "base/data/logged.h"
 #include "storage/segment.h"
 
-#define KAP_SEGMENT_FORM "kapacitor log 1\n"
-enum { KAP_SEGMENT_FORM_BYTES = sizeof KAP_SEGMENT_FORM - 1, KAP_ENTRY_HEAD_BYTES = 33, KAP_ENTRY_SUMMARY = 0 };
+#define KAP_LOG_FIRST_LINE "kapacitor log 1\n"
+enum { KAP_LOG_FIRST_LINE_BYTES = sizeof KAP_LOG_FIRST_LINE - 1, KAP_ENTRY_HEAD_BYTES = 33, KAP_ENTRY_SUMMARY = 0 };
 
 extern const struct kap_segment_format kap_log_format;
 
@@ -33,7 +33,7 @@ enum kap_log_kind {
     KAP_ENTRY_TICK = 6,   /* a signed number, and the rest: see kap_input_log_note_tick() */
     KAP_ENTRY_RESPONSE =
         7, /* to a request of a task: its key (8 bytes), and its code (base/shared_call.h), a signed number */
-    /* A position, a signed number: see kap_input_log_has_responses_from(). It holds within its segment. */
+    /* A position, a signed number: see kap_input_log_note_responses_from(). It holds within its segment. */
     KAP_ENTRY_RESPONSES_FROM = 8,
     KAP_ENTRY_COMPLETE_AFTER = 9, /* likewise: see kap_input_log_stats.complete_after_ns */
     KAP_ENTRY_BOOKMARKS = 10,     /* their list (bookmarks.h). Each segment repeats it */
@@ -65,8 +65,8 @@ struct kap_log_summary { /* zeroed at first */
     int64_t stop_ns;           /* of its last KAP_ENTRY_STOP; 0: it has none */
     int64_t tick_ns;           /* of its last KAP_ENTRY_TICK; 0: it has none */
     int64_t complete_after_ns; /* of its last KAP_ENTRY_COMPLETE_AFTER; 0: it has none, or its entries were not read */
-    struct kap_buf unanswered; /* the rest of that entry, and of the summary's body */
-    bool has_bookmarks;        /* False also if its entries were not read. */
+    struct kap_buf unfinished_queries; /* the rest of that entry, and of the summary's body */
+    bool has_bookmarks;                /* False also if its entries were not read. */
     struct kap_buf bookmarks, next_bookmark;
     struct kap_logged_span *spans; /* by family; those without points are zeroed */
     uint64_t *names;               /* where its KAP_ENTRY_NAMES begin */

@@ -8,21 +8,21 @@
 
 /* --- the engine's view of the log --- */
 
-static bool wants(void *log, bool is_held)
+static bool is_accepting(void *log, bool is_buffered)
 {
-    return is_held || kap_input_log_wants(log);
+    return is_buffered || kap_input_log_is_accepting(log);
 }
 
-static bool add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held,
-                struct kap_str bookmark)
+static bool add_points(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_buffered,
+                       struct kap_str bookmark)
 {
     if (bookmark.n) {
         bool is_promised = false;
-        kap_input_log_add_bookmark(log, bookmark, time_ns, points, is_read, is_held ? &is_promised : NULL);
+        kap_input_log_add_bookmark(log, bookmark, time_ns, points, is_read, is_buffered ? &is_promised : NULL);
         return is_promised;
     }
-    if (is_held)
-        return kap_input_log_add_held(log, time_ns, points);
+    if (is_buffered)
+        return kap_input_log_add_buffered(log, time_ns, points);
     kap_input_log_add(log, time_ns, points, is_read);
     return false;
 }
@@ -56,7 +56,7 @@ static bool read_cursor(void *cursor, int64_t until_ns, struct kap_past_entry *r
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     struct cursor *c = cursor;
-    struct kap_log_place place;
+    struct kap_log_entry_info place;
     if (until_ns > c->flushed_ns)
         kap_input_log_flush(c->log);
     c->flushed_ns = until_ns;
@@ -75,8 +75,8 @@ static void close_cursor(void *cursor)
 
 void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
 {
-    const struct kap_engine_log view = { log,         wants,       add,         leave_out, get_lost_position,
-                                         open_cursor, read_cursor, close_cursor };
+    const struct kap_engine_log view = { log,         is_accepting, add_points,  leave_out, get_lost_position,
+                                         open_cursor, read_cursor,  close_cursor };
     kap_engine_set_log(engine, &view, kap_input_log_stats(log).last_ns);
 }
 
@@ -88,7 +88,7 @@ struct span {
     void *ctx;
 };
 
-static const struct kap_source *source_in_span(void *span, const struct kap_logged_family *f)
+static const struct kap_source *find_span_source(void *span, const struct kap_logged_family *f)
 {
     return kap_engine_find_source(((const struct span *)span)->engine, f->db, f->rp);
 }
@@ -108,24 +108,24 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
     struct kap_series_pin *pin = kap_series_pin(kap_engine_series_cache(engine));
     struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
     const struct kap_log_query q = { .cache = kap_engine_series_cache(engine),
-                                     .source_of = source_in_span,
+                                     .source_of = find_span_source,
                                      .ctx = &s,
                                      .from_ns = INT64_MIN,
                                      .to_ns = INT64_MAX,
                                      .after_ns = after_ns,
                                      .until_ns = until_ns,
                                      .most_bytes = SEGMENTS_BYTES };
-    kap_log_reader_points(reader, &q, pass_points);
+    kap_log_reader_each_batch(reader, &q, pass_points);
     kap_log_reader_close(reader);
     kap_series_unpin(q.cache, pin);
 }
 
-struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most)
+struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t max_count)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
     const struct kap_log_query q = { .after_ns = kap_input_log_stats(log).last_ns - span_ns };
-    const struct kap_logged_responses all = kap_log_reader_responses(reader, &q, most);
+    const struct kap_logged_responses all = kap_log_reader_responses(reader, &q, max_count);
     kap_log_reader_close(reader);
     return all;
 }
@@ -158,13 +158,13 @@ struct kap_recovery *kap_input_log_plan_restart(struct kap_input_log *log, int64
     if (log && is_single) {
         KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
         struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
-        span.after_ns = kap_log_reader_stop(reader);
+        span.after_ns = kap_log_reader_last_stop(reader);
         kap_log_reader_close(reader);
     }
     return plan_recovery(log, checkpoint_interval_ns, span);
 }
 
-struct kap_recovery *kap_input_log_plan_takeover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+struct kap_recovery *kap_input_log_plan_failover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
                                                  int64_t until_ns)
 {
     return plan_recovery(log, checkpoint_interval_ns,

@@ -15,7 +15,7 @@ void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engin
                              bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points), void *ctx);
 
 /* Before any input arrives: the responses of this time before the newest entry, `most` at most. */
-struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t most);
+struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *log, int64_t span_ns, size_t max_count);
 
 /* The time whose points a checkpoint usually lacks at most. 0: any, as there are no periodic checkpoints. */
 int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns);
@@ -28,7 +28,7 @@ struct kap_recovery *kap_input_log_plan_restart(struct kap_input_log *log, int64
                                                 bool is_single);
 /* For a task of a member that was killed: the points up to that position, also those that no task has read here. The
  * alerts of the last ones were not sent. */
-struct kap_recovery *kap_input_log_plan_takeover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
+struct kap_recovery *kap_input_log_plan_failover(struct kap_input_log *log, int64_t checkpoint_interval_ns,
                                                  int64_t until_ns);
 
 #endif

@@ -6,7 +6,7 @@
 /* A start checks every entry of so many of the newest bytes, and only the summaries of older segments. */
 #define CHECKED_BYTES (64u << 20)
 #define SEGMENT_BYTES (32u << 20)
-enum { SEGMENTS = 32 }; /* that share the limits of size and age, at least */
+enum { MIN_SEGMENTS = 32 }; /* that share the limits of size and age, at least */
 
 /* --- writing --- */
 
@@ -31,7 +31,7 @@ enum kap_status kap_log_files_write(struct kap_log_files *f, struct kap_error *e
         at += kap_entry_finish(f->log.writing.p + at);
     const enum kap_status st = kap_seglog_write(&f->log, err);
     if (st != KAP_OK)
-        kap_seglog_end(&f->log);
+        kap_seglog_end_segment(&f->log);
     kap_buf_reset(&f->log.writing);
     return st;
 }
@@ -39,7 +39,7 @@ enum kap_status kap_log_files_write(struct kap_log_files *f, struct kap_error *e
 /* --- the start --- */
 
 /* Reads the summary of a segment, or makes one from its intact entries. False: the segment is no longer listed. */
-static bool load(struct kap_log_files *f, size_t i, bool checks_entries, struct kap_segment_reader *r)
+static bool load_segment(struct kap_log_files *f, size_t i, bool checks_entries, struct kap_segment_reader *r)
 {
     struct kap_segment *s = &f->log.v[i];
     kap_log_summary_done(&f->summary);
@@ -52,7 +52,7 @@ static bool load(struct kap_log_files *f, size_t i, bool checks_entries, struct 
         return true;
     kap_log_summary_done(&f->summary);
     const uint64_t end = kap_log_summary_scan(r, &f->summary);
-    if (has_summary && r->end == KAP_SEGMENT_GOES_ON)
+    if (has_summary && r->end == KAP_SEGMENT_CONTINUES)
         return true;
     KAP_AUTO_FREE char *path = kap_segment_path(&kap_log_format, f->log.folder, s->number, r->is_sealed);
     if (r->is_sealed || r->has_failed || r->end == KAP_SEGMENT_IS_DAMAGED) {
@@ -67,12 +67,12 @@ static bool load(struct kap_log_files *f, size_t i, bool checks_entries, struct 
     return f->summary.last_index != 0;
 }
 
-static void load_all(struct kap_log_files *f)
+static void load_segments(struct kap_log_files *f)
 {
     struct kap_segment_reader r = { 0 };
     uint64_t bytes = 0;
     for (size_t i = f->log.n; i-- > 0;) {
-        if (!load(f, i, bytes < CHECKED_BYTES, &r))
+        if (!load_segment(f, i, bytes < CHECKED_BYTES, &r))
             continue;
         bytes += f->log.v[i].bytes;
         f->log.v[i].oldest_ns = f->summary.first_ns;
@@ -86,7 +86,7 @@ static void load_all(struct kap_log_files *f)
         f->has_bookmarks |= f->summary.has_bookmarks;
         if (!f->tick_ns) {
             f->tick_ns = f->summary.tick_ns;
-            kap_buf_add(&f->unanswered, kap_buf_str(&f->summary.unanswered));
+            kap_buf_add(&f->unfinished_queries, kap_buf_str(&f->summary.unfinished_queries));
         }
     }
     kap_segment_close(&r);
@@ -97,26 +97,26 @@ enum kap_status kap_log_files_open(const char *folder, uint64_t most_bytes, int6
 {
     const struct kap_seglog_options opts = {
         .format = &kap_log_format,
-        .most_bytes = most_bytes,
-        .segment_bytes = KAP_MIN(most_bytes / SEGMENTS, (uint64_t)SEGMENT_BYTES),
-        .span_ns = age_ns / SEGMENTS,
-        .leaves_room = true, /* Definitions and alerts need the disk more than this log does. */
-        .wrote = add_to_summary,
-        .seals = put_summary,
+        .max_bytes = most_bytes,
+        .segment_bytes = KAP_MIN(most_bytes / MIN_SEGMENTS, (uint64_t)SEGMENT_BYTES),
+        .span_ns = age_ns / MIN_SEGMENTS,
+        .reserves_disk_space = true, /* Definitions and alerts need the disk more than this log does. */
+        .on_written = add_to_summary,
+        .write_trailer = put_summary,
         .ctx = ret,
     };
     *ret = (struct kap_log_files){ 0 };
     kap_seglog_init(&ret->log, folder, &opts);
     KAP_TRY(kap_seglog_make_folder(&ret->log, err));
     if (kap_seglog_list(&ret->log, NULL) == KAP_OK)
-        load_all(ret);
+        load_segments(ret);
     return KAP_OK;
 }
 
 void kap_log_files_close(struct kap_log_files *f)
 {
     kap_seglog_done(&f->log);
-    kap_buf_done(&f->unanswered);
+    kap_buf_done(&f->unfinished_queries);
     kap_buf_done(&f->bookmarks);
     kap_log_summary_done(&f->summary);
 }

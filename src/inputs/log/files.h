@@ -10,10 +10,10 @@ struct kap_log_files {
     struct kap_seglog log;
     struct kap_log_summary summary; /* of the segment that is written or checked */
     uint64_t last_index;
-    int64_t last_ns, tick_ns;  /* of the newest entry and KAP_ENTRY_TICK at the start; 0: there was none */
-    int64_t complete_after_ns; /* at the start, see kap_input_log_stats; 0: there was no segment */
-    struct kap_buf unanswered; /* of that tick */
-    bool has_bookmarks;        /* at the start */
+    int64_t last_ns, tick_ns;          /* of the newest entry and KAP_ENTRY_TICK at the start; 0: there was none */
+    int64_t complete_after_ns;         /* at the start, see kap_input_log_stats; 0: there was no segment */
+    struct kap_buf unfinished_queries; /* of that tick */
+    bool has_bookmarks;                /* at the start */
     struct kap_buf bookmarks;
 };
 

@@ -10,7 +10,7 @@
 #include "inputs/log/files.h"
 #include "inputs/log/old_journal.h"
 
-#define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_A_SECOND)
+#define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_PER_SECOND)
 #define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
 #define PAUSE_NS (10 * KAP_S) /* the longest time after a larger burst until points are logged again */
 #define GATHER_NS KAP_MS      /* between two writes, while entries keep coming */
@@ -44,7 +44,7 @@ struct kap_input_log {
 
     kap_mutex lock; /* of the entries that wait, which have no checksums yet, and of all that follows */
     pthread_cond_t added, closed;
-    bool sleeps, closing;
+    bool is_sleeping, is_closing;
     struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
     uint64_t index;                   /* of the latest entry */
     uint64_t bytes, name_bytes;       /* of the segment; of its names */
@@ -54,7 +54,7 @@ struct kap_input_log {
     bool knows_gaps;           /* A cluster reports them. */
     struct kap_input_log_stats stats;
     uint64_t waiting_points;
-    int64_t promised_ns; /* the latest entry for which kap_input_log_add_held() has returned true */
+    int64_t promised_ns; /* the latest entry for which kap_input_log_add_buffered() has returned true */
     bool is_leaving_out; /* since the latest points that were put */
     bool is_failing;     /* since the latest points that were written */
     struct {
@@ -158,7 +158,7 @@ static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reaso
 }
 
 /* A token bucket. Points that are left out count as well, as a log with a part of them would cost time and fill no window. */
-static void spend(struct kap_input_log *log, size_t points, int64_t now_ns)
+static void charge_rate_limit(struct kap_input_log *log, size_t points, int64_t now_ns)
 {
     const int64_t until_ns = KAP_MAX(log->spent_until_ns, now_ns) + (int64_t)points * POINT_NS;
     log->spent_until_ns = KAP_MIN(until_ns, now_ns + BURST_NS + PAUSE_NS);
@@ -176,7 +176,7 @@ static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t n
     log->left_out_ns = now_ns;
 }
 
-bool kap_input_log_wants(struct kap_input_log *log)
+bool kap_input_log_is_accepting(struct kap_input_log *log)
 {
     const int64_t until_ns = atomic_load_explicit(&log->refuses_until_ns, memory_order_relaxed);
     return until_ns == 0 || kap_clock_mono(log->clock) >= until_ns;
@@ -184,8 +184,8 @@ bool kap_input_log_wants(struct kap_input_log *log)
 
 static void unlock_and_wake(struct kap_input_log *log)
 {
-    const bool wakes = log->sleeps && log->files.log.waiting.n > 0;
-    log->sleeps = log->sleeps && !wakes;
+    const bool wakes = log->is_sleeping && log->files.log.waiting.n > 0;
+    log->is_sleeping = log->is_sleeping && !wakes;
     kap_unlock(&log->lock);
     if (wakes)
         pthread_cond_signal(&log->added);
@@ -198,22 +198,22 @@ static bool is_reliable(const struct kap_input_log *log)
 }
 
 static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
-                       bool is_held)
+                       bool is_buffered)
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
     if (log->files.log.waiting.n >= WAITING_BYTES)
         refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
-    const bool promises = is_held && is_reliable(log);
-    if (promises)
+    const bool is_promised = is_buffered && is_reliable(log);
+    if (is_promised)
         log->promised_ns = time_ns;
-    if (promises || now_ns >= atomic_load(&log->refuses_until_ns))
+    if (is_promised || now_ns >= atomic_load(&log->refuses_until_ns))
         put_points(log, time_ns, points, is_read, KAP_STR(""));
     else
         count_left_out(log, points->n, now_ns);
-    spend(log, points->n, now_ns);
+    charge_rate_limit(log, points->n, now_ns);
     unlock_and_wake(log);
-    return promises;
+    return is_promised;
 }
 
 void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
@@ -221,7 +221,7 @@ void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct 
     (void)add_points(log, time_ns, points, is_read, false);
 }
 
-bool kap_input_log_add_held(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points)
+bool kap_input_log_add_buffered(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points)
 {
     return add_points(log, time_ns, points, true, true);
 }
@@ -231,7 +231,7 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
     count_left_out(log, points, now_ns);
-    spend(log, points, now_ns);
+    charge_rate_limit(log, points, now_ns);
     unlock_and_wake(log);
 }
 
@@ -253,7 +253,8 @@ void kap_input_log_skip_replay(struct kap_input_log *log)
     kap_input_log_note_stop(log);
 }
 
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns,
+                             struct kap_str unfinished_queries)
 {
     char body[KAP_U64_BYTES];
     const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
@@ -262,17 +263,17 @@ void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t
     /* Members compare the times of their latest entries. */
     time_ns = KAP_MAX(time_ns, log->stats.last_ns);
     continue_segment(log, time_ns);
-    put_entry(log, KAP_ENTRY_TICK, time_ns, tick, unanswered);
+    put_entry(log, KAP_ENTRY_TICK, time_ns, tick, unfinished_queries);
     unlock_and_wake(log);
 }
 
-struct kap_str kap_input_log_unanswered(const struct kap_input_log *log)
+struct kap_str kap_input_log_unfinished_queries(const struct kap_input_log *log)
 {
-    return kap_buf_str(&log->files.unanswered);
+    return kap_buf_str(&log->files.unfinished_queries);
 }
 
 /* Both have the time of the latest entry, as members compare these times to find the one with the latest points. */
-void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns)
+void kap_input_log_note_responses_from(struct kap_input_log *log, int64_t position_ns)
 {
     kap_lock(&log->lock);
     log->responses_from_ns = position_ns;
@@ -394,7 +395,7 @@ bool kap_input_log_sync_bookmarks(struct kap_input_log *log)
 /* --- writing --- */
 
 /* What waits refers to names that the disk has not taken, so it is lost too. Under both locks. */
-static void fail(struct kap_input_log *log, uint64_t points, const struct kap_error *err)
+static void handle_write_failure(struct kap_input_log *log, uint64_t points, const struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     count_left_out(log, points + log->waiting_points, now_ns);
@@ -424,7 +425,7 @@ static void note_deletion(struct kap_input_log *log, int64_t first_ns)
 static void apply_limits(struct kap_input_log *log)
 {
     struct kap_seglog *all = &log->files.log;
-    kap_seglog_trim(all, all->opts.most_bytes, kap_retention_find_limit(&log->retention));
+    kap_seglog_trim(all, all->opts.max_bytes, kap_retention_find_limit(&log->retention));
     kap_lock(&log->lock);
     log->stats.bytes = kap_seglog_bytes(all);
     log->stats.segments = all->n;
@@ -443,16 +444,16 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     kap_lock(&log->files_lock);
     kap_lock(&log->lock);
     const uint64_t points = log->waiting_points;
-    const bool seals = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
+    const bool should_seal = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
     log->stats.written_bytes += log->files.log.waiting.n;
-    kap_seglog_take(&log->files.log);
+    kap_seglog_take_waiting(&log->files.log);
     log->waiting_points = 0;
-    if (seals)
+    if (should_seal)
         kap_logged_writer_free(KAP_STEAL(log->writer));
     kap_unlock(&log->lock);
     const enum kap_status st = kap_log_files_write(&log->files, &err);
-    if (seals)
-        kap_seglog_end(&log->files.log);
+    if (should_seal)
+        kap_seglog_end_segment(&log->files.log);
     if (is_idle || log->files.log.writing.cap > KEPT_BUFFER_BYTES)
         kap_buf_done(&log->files.log.writing);
     kap_lock(&log->lock);
@@ -460,7 +461,7 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     if (st == KAP_OK)
         log->stats.points += points;
     else
-        fail(log, points, &err);
+        handle_write_failure(log, points, &err);
     kap_unlock(&log->lock);
     apply_limits(log);
     kap_unlock(&log->files_lock);
@@ -482,24 +483,24 @@ bool kap_input_log_sync(struct kap_input_log *log)
     return is_synced;
 }
 
-static void *write_entries(void *arg)
+static void *run_writer(void *arg)
 {
     struct kap_input_log *log = arg;
     const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->files.log.opts.span_ns, KAP_S), KAP_MINUTE) : KAP_MINUTE;
     kap_lock(&log->lock);
-    for (int64_t written_ns = 0; !log->closing;) {
-        log->sleeps = log->files.log.waiting.n == 0;
-        if (log->sleeps)
+    for (int64_t written_ns = 0; !log->is_closing;) {
+        log->is_sleeping = log->files.log.waiting.n == 0;
+        if (log->is_sleeping)
             (void)kap_cond_wait_for(&log->added, &log->lock, idle_ns);
         const bool is_idle = log->files.log.waiting.n == 0;
-        log->sleeps = false;
+        log->is_sleeping = false;
         kap_unlock(&log->lock);
         /* After a single entry the pause would only wake this thread once more. */
-        const bool gathers = kap_clock_mono(&kap_clock_system) - written_ns < 2 * GATHER_NS;
+        const bool should_gather = kap_clock_mono(&kap_clock_system) - written_ns < 2 * GATHER_NS;
         write_waiting(log, is_idle);
         written_ns = kap_clock_mono(&kap_clock_system);
         kap_lock(&log->lock);
-        if (gathers && !log->closing)
+        if (should_gather && !log->is_closing)
             (void)kap_cond_wait_for(&log->closed, &log->lock, GATHER_NS);
     }
     kap_unlock(&log->lock);
@@ -516,14 +517,14 @@ struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log)
     return stats;
 }
 
-bool kap_input_log_warning(struct kap_input_log *log, struct kap_buf *ret)
+bool kap_input_log_get_warning(struct kap_input_log *log, struct kap_buf *ret)
 {
     kap_lock(&log->lock);
     const bool warns = log->stats.left_out && kap_clock_mono(log->clock) - log->left_out_ns < WARNING_NS;
     if (warns) {
         kap_buf_adds(ret, "the input log leaves out points, as ");
         if (log->reason == ABOVE_RATE)
-            kap_buf_addf(ret, "more than %d arrive in a second", KAP_INPUT_LOG_POINTS_A_SECOND);
+            kap_buf_addf(ret, "more than %d arrive in a second", KAP_INPUT_LOG_POINTS_PER_SECOND);
         else if (log->reason == DISK_IS_SLOW)
             kap_buf_adds(ret, "the disk is too slow");
         else
@@ -557,7 +558,8 @@ static void convert_old_journal(struct kap_input_log *log)
         kap_old_journal_remove(log->files.log.folder);
 }
 
-static enum kap_status start(struct kap_input_log *log, const struct kap_input_log_options *opts, struct kap_error *err)
+static enum kap_status start_log(struct kap_input_log *log, const struct kap_input_log_options *opts,
+                                 struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, opts->age_ns, &log->files, err));
@@ -570,7 +572,7 @@ static enum kap_status start(struct kap_input_log *log, const struct kap_input_l
     log->bookmarks.changes = log->bookmarks.noted = log->files.has_bookmarks;
     convert_old_journal(log);
     kap_input_log_flush(log);
-    log->has_thread = kap_thread_start(&log->thread, "input log", write_entries, log) == 0;
+    log->has_thread = kap_thread_start(&log->thread, "input log", run_writer, log) == 0;
     return log->has_thread ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start a thread");
 }
 
@@ -586,7 +588,7 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
     kap_mutex_init(&log->lock, "log/log");
     pthread_cond_init(&log->added, NULL);
     pthread_cond_init(&log->closed, NULL);
-    const enum kap_status st = start(log, opts, err);
+    const enum kap_status st = start_log(log, opts, err);
     if (st == KAP_OK)
         *ret = log;
     else
@@ -599,7 +601,7 @@ void kap_input_log_close(struct kap_input_log *log)
     if (!log)
         return;
     kap_lock(&log->lock);
-    log->closing = true;
+    log->is_closing = true;
     pthread_cond_signal(&log->added);
     pthread_cond_signal(&log->closed);
     kap_unlock(&log->lock);

@@ -12,8 +12,8 @@
 #include "base/data/line.h"
 
 enum {
-    KAP_INPUT_LOG_POINTS_A_SECOND = 200000, /* while the input is above this average, none is logged.. */
-    KAP_INPUT_LOG_BURST_POINTS = 1500000,   /* ..except for a burst of this size */
+    KAP_INPUT_LOG_POINTS_PER_SECOND = 200000, /* while the input is above this average, none is logged.. */
+    KAP_INPUT_LOG_BURST_POINTS = 1500000,     /* ..except for a burst of this size */
 };
 
 struct kap_input_log;
@@ -32,12 +32,12 @@ void kap_input_log_close(struct kap_input_log *log); /* NULL is fine */
 const char *kap_input_log_folder(const struct kap_input_log *log);
 
 /* False: points that come now are left out, so their fields need not be kept. */
-bool kap_input_log_wants(struct kap_input_log *log);
+bool kap_input_log_is_accepting(struct kap_input_log *log);
 /* `time_ns`: when they arrived; it never decreases. `is_read`: a task reads their database. */
 void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read);
 /* The same for points that a waiting task is going to read from the log, so the rate does not apply. False: that task must not rely
  * on the log, as the disk fails or is slow, or the log's limits are tiny. */
-bool kap_input_log_add_held(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points);
+bool kap_input_log_add_buffered(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points);
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that were not wanted */
 /* Records that the checkpoints of all tasks contain the points so far. */
 void kap_input_log_note_stop(struct kap_input_log *log);
@@ -45,12 +45,13 @@ void kap_input_log_note_stop(struct kap_input_log *log);
 void kap_input_log_skip_replay(struct kap_input_log *log);
 /* Records that batch tasks have made their queries up to this tick, except for some: see struct kap_batches_options.
  * `time_ns` is on the clock of the positions. */
-void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered);
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t tick_ns,
+                             struct kap_str unfinished_queries);
 struct kap_str
-kap_input_log_unanswered(const struct kap_input_log *log); /* as the previous process has recorded them last */
+kap_input_log_unfinished_queries(const struct kap_input_log *log); /* as the previous process has recorded them last */
 /* The next two are short, so the control loop may call them. The first one promises that the log is given the responses to the
  * requests for all points from this position on. 0 takes that back. */
-void kap_input_log_has_responses_from(struct kap_input_log *log, int64_t position_ns);
+void kap_input_log_note_responses_from(struct kap_input_log *log, int64_t position_ns);
 void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t code);
 /* The input up to this position may have a gap. Without one of these two calls the log counts as incomplete. */
 void kap_input_log_note_gap(struct kap_input_log *log, int64_t position_ns);
@@ -61,7 +62,7 @@ void kap_input_log_flush(struct kap_input_log *log);
 bool kap_input_log_sync(struct kap_input_log *log); /* The same. True: it survives a power cut. */
 
 /* Adds a bookmark (inputs/log/bookmarks.h) with its points, which may be none. The rate does not apply: their reader slows down
- * while kap_input_log_is_congested(). For held points *ret_is_promised is the result of kap_input_log_add_held(); else it is NULL. */
+ * while kap_input_log_is_congested(). For held points *ret_is_promised is the result of kap_input_log_add_buffered(); else it is NULL. */
 void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookmark, int64_t time_ns,
                                 const struct kap_line_batch *points, bool is_read, bool *ret_is_promised);
 bool kap_input_log_is_congested(struct kap_input_log *log);
@@ -78,7 +79,7 @@ struct kap_input_log_stats {
     int64_t age_ns;
     bool is_full; /* Its size limits how far it reaches back. */
     /* Positions; 0: there is none. The entries up to the first were deleted. Those up to the second may be gone although
-     * kap_input_log_add_held() has returned true. The third is that of kap_input_log_skip_replay(). */
+     * kap_input_log_add_buffered() has returned true. The third is that of kap_input_log_skip_replay(). */
     int64_t deleted_ns, lost_ns, skipped_ns;
     int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
     int64_t tick_ns;           /* see kap_input_log_note_tick(); 0: it has none */
@@ -89,6 +90,6 @@ struct kap_input_log_stats {
 };
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);
 /* Appends why points were left out in the last minute. False: none were. */
-bool kap_input_log_warning(struct kap_input_log *log, struct kap_buf *ret);
+bool kap_input_log_get_warning(struct kap_input_log *log, struct kap_buf *ret);
 
 #endif

@@ -15,11 +15,11 @@ struct reading {
     void *ctx;
 };
 
-static size_t count_files(const char *folder, bool removes)
+static size_t count_files(const char *folder, bool should_remove)
 {
     size_t n;
     KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_journal_format, folder, &n);
-    for (size_t i = 0; removes && i < n; i++)
+    for (size_t i = 0; should_remove && i < n; i++)
         kap_segment_remove(&kap_journal_format, folder, numbers[i]);
     return n;
 }
@@ -40,7 +40,7 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 bool kap_old_journal_read(const char *folder, int64_t after_ns,
                           void (*fn)(void *ctx, int64_t time_ns, const struct kap_line_batch *points), void *ctx)
 {
-    const struct kap_journal_options options = { .folder = folder, .most_bytes = UINT64_MAX };
+    const struct kap_journal_options options = { .folder = folder, .max_bytes = UINT64_MAX };
     struct kap_journal *journal;
     struct kap_error ignored; /* the files stay for the next start */
     if (count_files(folder, false) == 0 || kap_journal_open(&options, &journal, &ignored) != KAP_OK)

@@ -48,7 +48,7 @@ void kap_log_reader_close(struct kap_log_reader *r)
     kap_free(r);
 }
 
-int64_t kap_log_reader_stop(const struct kap_log_reader *r)
+int64_t kap_log_reader_last_stop(const struct kap_log_reader *r)
 {
     int64_t stop_ns = 0;
     for (size_t i = 0; i < r->n; i++)
@@ -66,7 +66,8 @@ static bool is_wanted(const struct kap_log_query *q, const struct kap_logged_nam
            (!names || (s->family < names->nfamilies && names->families[s->family].source));
 }
 
-static bool has_wanted(const struct kap_log_query *q, const struct kap_logged_names *names, const struct segment *s)
+static bool has_wanted_points(const struct kap_log_query *q, const struct kap_logged_names *names,
+                              const struct segment *s)
 {
     for (size_t i = 0; i < s->summary.nspans && s->summary.last_ns > q->after_ns; i++)
         if (is_wanted(q, names, &s->summary.spans[i]))
@@ -88,7 +89,7 @@ static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logg
     return false;
 }
 
-static size_t first_segment(const struct kap_log_reader *r, const struct kap_log_query *q)
+static size_t find_first_segment(const struct kap_log_reader *r, const struct kap_log_query *q)
 {
     size_t first = r->n;
     for (uint64_t bytes = 0; first > 0 && (!q->most_bytes || bytes < q->most_bytes);)
@@ -102,7 +103,7 @@ static size_t first_segment(const struct kap_log_reader *r, const struct kap_log
 static bool begin_segment(const struct kap_log_reader *r, const struct kap_log_query *q, const struct segment *s,
                           struct kap_segment_reader *file, struct kap_logged_names *ret)
 {
-    if (!has_wanted(q, NULL, s) || !kap_segment_open(&kap_log_format, r->folder, s->number, file))
+    if (!has_wanted_points(q, NULL, s) || !kap_segment_open(&kap_log_format, r->folder, s->number, file))
         return false;
     struct kap_entry e;
     for (size_t i = 0; i < s->summary.nnames; i++) {
@@ -113,7 +114,7 @@ static bool begin_segment(const struct kap_log_reader *r, const struct kap_log_q
     for (size_t i = 0; i < ret->nfamilies; i++)
         ret->families[i].source = q->source_of(q->ctx, &ret->families[i]);
     kap_progress_made();
-    return has_wanted(q, ret, s);
+    return has_wanted_points(q, ret, s);
 }
 
 /* Entries that were added after the reader was opened may need names that its summary does not list. */
@@ -123,40 +124,40 @@ static bool read_points(const struct kap_log_query *q, const struct segment *s, 
 {
     struct kap_line_batch batch = { 0 };
     struct kap_entry e;
-    bool goes_on = true;
-    kap_segment_seek(file, KAP_SEGMENT_FORM_BYTES);
-    while (goes_on && file->at < s->bytes && kap_entry_next(file, &e))
+    bool should_continue = true;
+    kap_segment_seek(file, KAP_LOG_FIRST_LINE_BYTES);
+    while (should_continue && file->at < s->bytes && kap_entry_next(file, &e))
         if (is_entry_wanted(q, names, &e) && kap_logged_read_points(names, e.body, &batch))
-            goes_on = batch.n == 0 || fn(q->ctx, e.time_ns, &batch);
+            should_continue = batch.n == 0 || fn(q->ctx, e.time_ns, &batch);
     kap_line_batch_done(&batch);
-    return goes_on;
+    return should_continue;
 }
 
-void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_query *q,
-                           bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
+void kap_log_reader_each_batch(const struct kap_log_reader *r, const struct kap_log_query *q,
+                               bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
 {
-    bool goes_on = true;
-    for (const struct segment *s = r->v + first_segment(r, q); goes_on && s < r->v + r->n; s++) {
+    bool should_continue = true;
+    for (const struct segment *s = r->v + find_first_segment(r, q); should_continue && s < r->v + r->n; s++) {
         struct kap_logged_names names = { .cache = q->cache };
         struct kap_segment_reader file = { 0 };
         if (begin_segment(r, q, s, &file, &names))
-            goes_on = read_points(q, s, &file, &names, fn);
+            should_continue = read_points(q, s, &file, &names, fn);
         kap_logged_names_done(&names);
         kap_segment_close(&file);
     }
 }
 
-void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_query *q,
-                          bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
-                                     size_t nspans))
+void kap_log_reader_each_segment(const struct kap_log_reader *r, const struct kap_log_query *q,
+                                 bool (*fn)(void *ctx, struct kap_logged_names *names,
+                                            const struct kap_logged_span *spans, size_t nspans))
 {
-    bool goes_on = true;
-    for (size_t i = r->n, first = first_segment(r, q); goes_on && i-- > first;) {
+    bool should_continue = true;
+    for (size_t i = r->n, first = find_first_segment(r, q); should_continue && i-- > first;) {
         const struct segment *s = &r->v[i];
         struct kap_logged_names names = { .cache = q->cache };
         struct kap_segment_reader file = { 0 };
         if (begin_segment(r, q, s, &file, &names))
-            goes_on = fn(q->ctx, &names, s->summary.spans, KAP_MIN(s->summary.nspans, names.nfamilies));
+            should_continue = fn(q->ctx, &names, s->summary.spans, KAP_MIN(s->summary.nspans, names.nfamilies));
         kap_logged_names_done(&names);
         kap_segment_close(&file);
     }
@@ -169,7 +170,7 @@ struct kap_log_cursor {
     struct kap_log_query query;
     struct kap_segment_reader file; /* It keeps its number while it is closed. */
     struct kap_logged_names names;
-    struct kap_log_place place;
+    struct kap_log_entry_info info;
 };
 
 static bool ends_by(const char *folder, uint64_t number, int64_t time_ns)
@@ -204,7 +205,7 @@ void kap_log_cursor_close(struct kap_log_cursor *c)
 
 static void note_damage(struct kap_log_cursor *c)
 {
-    c->place.gap_ns = KAP_MAX(c->place.arrived_ns, c->query.after_ns);
+    c->info.gap_ns = KAP_MAX(c->info.arrived_ns, c->query.after_ns);
 }
 
 /* At the end of what was known of a segment. A segment is complete once a later one exists, so the folder is listed first.
@@ -239,22 +240,22 @@ static bool decode_entry(struct kap_log_cursor *c, const struct kap_entry *e, st
 {
     size_t known = c->names.nfamilies;
     if (e->kind == KAP_ENTRY_LEFT_OUT)
-        c->place.gap_ns = e->time_ns;
+        c->info.gap_ns = e->time_ns;
     if (e->kind == KAP_ENTRY_NAMES && !kap_logged_read_names(&c->names, e->body))
         note_damage(c);
     for (; known < c->names.nfamilies; known++)
         c->names.families[known].source = c->query.source_of(c->query.ctx, &c->names.families[known]);
     if (!is_entry_wanted(&c->query, &c->names, e))
         return false;
-    c->place.arrived_ns = e->time_ns;
-    c->place.is_read = e->kind != KAP_ENTRY_UNREAD;
+    c->info.arrived_ns = e->time_ns;
+    c->info.is_read = e->kind != KAP_ENTRY_UNREAD;
     if (!kap_logged_read_points(&c->names, e->body, points))
         note_damage(c);
     return points->n > 0;
 }
 
 bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
-                         struct kap_log_place *ret)
+                         struct kap_log_entry_info *ret)
 {
     bool is_found = false;
     for (bool has_more = true; has_more && !is_found;) {
@@ -269,7 +270,7 @@ bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_
             is_found = decode_entry(c, &e, points);
         }
     }
-    *ret = c->place;
+    *ret = c->info;
     return is_found;
 }
 
@@ -291,12 +292,12 @@ static void read_responses(struct kap_segment_reader *file, int64_t after_ns, st
 }
 
 struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader *r, const struct kap_log_query *q,
-                                                     size_t most)
+                                                     size_t max_count)
 {
     struct kap_logged_responses all = { 0 };
     int64_t left_out_ns = q->after_ns; /* The responses that are left out are for points up to this position. */
     size_t cap = 0;
-    const struct segment *first = r->v + first_segment(r, q);
+    const struct segment *first = r->v + find_first_segment(r, q);
     for (const struct segment *s = r->v; s < r->v + r->n; s++) {
         struct kap_segment_reader file = { 0 };
         all.from_ns = 0;
@@ -308,10 +309,10 @@ struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader
         kap_segment_close(&file);
         kap_progress_made();
     }
-    if (all.n > most) {
-        left_out_ns = KAP_MAX(left_out_ns, all.v[all.n - most - 1].after_ns);
-        memmove(all.v, all.v + all.n - most, most * sizeof *all.v);
-        all.n = most;
+    if (all.n > max_count) {
+        left_out_ns = KAP_MAX(left_out_ns, all.v[all.n - max_count - 1].after_ns);
+        memmove(all.v, all.v + all.n - max_count, max_count * sizeof *all.v);
+        all.n = max_count;
     }
     all.from_ns = all.from_ns ? KAP_MAX(all.from_ns, left_out_ns + 1) : 0;
     return all;

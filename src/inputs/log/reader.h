@@ -22,20 +22,20 @@ struct kap_log_query {
 struct kap_log_reader *kap_log_reader_open(const char *folder); /* a missing folder is an empty log */
 void kap_log_reader_close(struct kap_log_reader *r);            /* NULL is fine */
 /* The points up to this time of arrival are in the checkpoints of a clean stop; 0: there was none. */
-int64_t kap_log_reader_stop(const struct kap_log_reader *r);
+int64_t kap_log_reader_last_stop(const struct kap_log_reader *r);
 
 /* Calls fn with the points of each entry, in the order of their arrival. It may take the batch, and leave a zeroed one; its series
  * then need a pin from before this call. False ends the call. */
-void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_query *q,
-                           bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points));
+void kap_log_reader_each_batch(const struct kap_log_reader *r, const struct kap_log_query *q,
+                               bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points));
 /* Calls fn with the names of each segment, the newest first, and with its points by family. Reads no points. */
-void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_query *q,
-                          bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
-                                     size_t nspans));
+void kap_log_reader_each_segment(const struct kap_log_reader *r, const struct kap_log_query *q,
+                                 bool (*fn)(void *ctx, struct kap_logged_names *names,
+                                            const struct kap_logged_span *spans, size_t nspans));
 
 /* A cursor reads entry by entry, and follows the log while that grows. It ignores `until_ns` and `most_bytes` of the query. */
 struct kap_log_cursor;
-struct kap_log_place {
+struct kap_log_entry_info {
     int64_t arrived_ns;
     bool is_read;   /* a task was reading the database */
     int64_t gap_ns; /* the latest time of arrival so far next to which points are missing; 0: there is none */
@@ -44,7 +44,7 @@ struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_
 /* Replaces the points of the batch, whose series need a pin from before this call. False: the files have no further entry up to
  * that time of arrival. *ret is set in both cases. */
 bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
-                         struct kap_log_place *ret);
+                         struct kap_log_entry_info *ret);
 void kap_log_cursor_close(struct kap_log_cursor *c);
 
 struct kap_logged_responses {
@@ -59,6 +59,6 @@ struct kap_logged_responses {
 };
 /* The newest responses, `most` at most. Uses only `after_ns` and `most_bytes` of the query. */
 struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader *r, const struct kap_log_query *q,
-                                                     size_t most);
+                                                     size_t max_count);
 
 #endif

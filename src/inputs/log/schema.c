@@ -24,15 +24,16 @@ struct schema {
 
 /* --- collecting --- */
 
-static bool accepts(struct kap_str wanted, struct kap_str name)
+static bool passes_filter(struct kap_str wanted, struct kap_str name)
 {
     return wanted.n == 0 || kap_str_eq(wanted, name);
 }
 
-static const struct kap_source *source_of(void *ctx, const struct kap_logged_family *f)
+static const struct kap_source *select_source(void *ctx, const struct kap_logged_family *f)
 {
     struct schema *s = ctx;
-    const bool is_wanted = accepts(s->q->db, f->db) && accepts(s->q->rp, f->rp) && accepts(s->q->measurement, f->name);
+    const bool is_wanted = passes_filter(s->q->db, f->db) && passes_filter(s->q->rp, f->rp) &&
+                           passes_filter(s->q->measurement, f->name);
     return is_wanted ? kap_own_series_source(&s->own, f->db, f->rp) : NULL;
 }
 
@@ -92,7 +93,7 @@ static bool add_segment(void *ctx, struct kap_logged_names *names, const struct 
             add_fields(of_family[names->shapes[i].family], &names->shapes[i]);
     for (size_t i = 0; i < names->nseries && !s->is_truncated; i++) {
         struct measurement *m = of_family[names->series[i].family];
-        const struct kap_series *series = m ? kap_logged_series(names, i) : NULL;
+        const struct kap_series *series = m ? kap_logged_get_series(names, i) : NULL;
         if (series)
             add_series(s, m, series);
     }
@@ -101,7 +102,7 @@ static bool add_segment(void *ctx, struct kap_logged_names *names, const struct 
 
 /* --- writing --- */
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
@@ -117,7 +118,7 @@ static void write_fields(const struct measurement *m, struct kap_json *j)
     size_t n = 0;
     for (size_t at = 0; kap_map_next(m->fields, &at, &v[n], NULL);)
         n++;
-    qsort(v, n, sizeof *v, by_text);
+    qsort(v, n, sizeof *v, compare_strings);
     kap_json_array(j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(j);
@@ -130,7 +131,7 @@ static void write_fields(const struct measurement *m, struct kap_json *j)
     kap_json_array_end(j);
 }
 
-static int by_key_and_value(const void *a, const void *b)
+static int compare_tags(const void *a, const void *b)
 {
     const struct kap_tag *x = a, *y = b;
     return x->key == y->key ? kap_str_cmp(x->val, y->val) : kap_sym_cmp(x->key, y->key);
@@ -167,7 +168,7 @@ static void write_tags(const struct measurement *m, size_t most_values, struct k
         memcpy(v + n, tags->v, tags->n * sizeof *v);
         n += tags->n;
     }
-    qsort(v, n, sizeof *v, by_key_and_value);
+    qsort(v, n, sizeof *v, compare_tags);
     kap_json_array(j);
     for (size_t i = 0; i < n;)
         i = write_tag(v, i, n, most_values, j);
@@ -195,7 +196,7 @@ static void write_measurement(const struct measurement *m, size_t most_values, s
     kap_json_object_end(j);
 }
 
-static int by_names(const void *a, const void *b)
+static int compare_measurements(const void *a, const void *b)
 {
     const struct measurement *x = *(struct measurement *const *)a, *y = *(struct measurement *const *)b;
     int cmp = kap_sym_cmp(x->source->db, y->source->db);
@@ -239,13 +240,13 @@ static void write_databases(struct measurement *const *v, size_t n, size_t most_
 
 /* --- the whole --- */
 
-static void collect(const char *folder, struct schema *s)
+static void collect_schema(const char *folder, struct schema *s)
 {
     const struct kap_log_query q = {
-        .cache = s->own.cache, .source_of = source_of, .ctx = s, .from_ns = INT64_MIN, .to_ns = INT64_MAX
+        .cache = s->own.cache, .source_of = select_source, .ctx = s, .from_ns = INT64_MIN, .to_ns = INT64_MAX
     };
     struct kap_log_reader *r = kap_log_reader_open(folder);
-    kap_log_reader_names(r, &q, add_segment);
+    kap_log_reader_each_segment(r, &q, add_segment);
     kap_log_reader_close(r);
 }
 
@@ -256,11 +257,11 @@ void kap_log_schema_write(const char *folder, const struct kap_log_schema_query 
     size_t n = 0;
     kap_own_series_init(&s.own);
     if (folder)
-        collect(folder, &s);
+        collect_schema(folder, &s);
     struct measurement **v = KAP_ARENA_ARRAY(s.arena, struct measurement *, kap_map_len(s.measurements) + 1);
     for (size_t at = 0; kap_map_next(s.measurements, &at, NULL, &value);)
         v[n++] = value;
-    qsort((void *)v, n, sizeof *v, by_names);
+    qsort((void *)v, n, sizeof *v, compare_measurements);
     kap_json_object(j);
     kap_json_key(j, "truncated");
     kap_json_bool(j, s.is_truncated);

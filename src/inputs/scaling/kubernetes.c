@@ -6,38 +6,39 @@
 #include "base/percent.h"
 #include "inputs/scraping/kubernetes.h"
 
-static enum kap_status call(const struct kap_kubernetes *k, const struct kap_scale_target *what, struct kap_str patch,
-                            json_t **ret, struct kap_error *err)
+static enum kap_status request_scale(const struct kap_kubernetes *k, const struct kap_scale_target *target,
+                                     struct kap_str patch, json_t **ret, struct kap_error *err)
 {
-    const char *group = kap_str_is(what->kind, "replicationcontrollers") ? "api/v1" : "apis/apps/v1";
+    const char *group = kap_str_is(target->kind, "replicationcontrollers") ? "api/v1" : "apis/apps/v1";
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    kap_buf_addf(&path, "/%s/namespaces/%.*s/%.*s/", group, KAP_STR_ARG(what->namespace), KAP_STR_ARG(what->kind));
-    kap_url_escape(&path, what->name); /* of a tag, maybe */
+    kap_buf_addf(&path, "/%s/namespaces/%.*s/%.*s/", group, KAP_STR_ARG(target->namespace), KAP_STR_ARG(target->kind));
+    kap_url_escape(&path, target->name); /* of a tag, maybe */
     kap_buf_adds(&path, "/scale");
     return kap_kubernetes_call(k, path.p, patch, NULL, ret, err);
 }
 
 /* Fields that are zero are left out. */
-static enum kap_status get(const void *cluster, const struct kap_scale_target *what, int64_t *ret,
-                           struct kap_error *err)
+static enum kap_status get_replicas(const void *cluster, const struct kap_scale_target *target, int64_t *ret,
+                                    struct kap_error *err)
 {
     json_t *scale;
-    KAP_TRY(call(cluster, what, KAP_STR(""), &scale, err));
+    KAP_TRY(request_scale(cluster, target, KAP_STR(""), &scale, err));
     *ret = json_integer_value(json_object_get(json_object_get(scale, "spec"), "replicas"));
     json_decref(scale);
     return KAP_OK;
 }
 
-static enum kap_status set(const void *cluster, const struct kap_scale_target *what, int64_t copies,
-                           struct kap_error *err)
+static enum kap_status set_replicas(const void *cluster, const struct kap_scale_target *target, int64_t replicas,
+                                    struct kap_error *err)
 {
     json_t *scale;
-    KAP_AUTO_FREE char *patch = kap_asprintf("{\"spec\":{\"replicas\":%lld}}", (long long)copies);
-    KAP_TRY(call(cluster, what, kap_str(patch), &scale, err));
+    KAP_AUTO_FREE char *patch = kap_asprintf("{\"spec\":{\"replicas\":%lld}}", (long long)replicas);
+    KAP_TRY(request_scale(cluster, target, kap_str(patch), &scale, err));
     json_decref(scale);
     return KAP_OK;
 }
 
-const struct kap_scaler kap_scaler_kubernetes = {
-    .section = &kap_discoverer_kubernetes.section, .shown = "kubernetes cluster", .get = get, .set = set
-};
+const struct kap_scaler kap_scaler_kubernetes = { .section = &kap_discoverer_kubernetes.section,
+                                                  .display_name = "kubernetes cluster",
+                                                  .get = get_replicas,
+                                                  .set = set_replicas };

@@ -27,7 +27,7 @@ static const void *find_cluster(const struct kap_config *config, const struct ka
         kap_fail(err, KAP_ESTATE, "service is not enabled");
         return NULL;
     }
-    kap_fail(err, KAP_ENOTFOUND, "unknown %s \"%.*s\", cannot get client", s->shown, KAP_STR_ARG(id));
+    kap_fail(err, KAP_ENOTFOUND, "unknown %s \"%.*s\", cannot get client", s->display_name, KAP_STR_ARG(id));
     return NULL;
 }
 
@@ -37,18 +37,18 @@ enum kap_status kap_scaling_check(const struct kap_config *config, const char *s
     return find_cluster(config, find_scaler(service), cluster, err) ? KAP_OK : err->status;
 }
 
-enum kap_status kap_scaling_get(const struct kap_config *config, const struct kap_scale_target *what, int64_t *ret,
+enum kap_status kap_scaling_get(const struct kap_config *config, const struct kap_scale_target *target, int64_t *ret,
                                 struct kap_error *err)
 {
-    const struct kap_scaler *s = find_scaler(what->service);
-    const void *cluster = find_cluster(config, s, what->cluster, err);
-    return cluster ? s->get(cluster, what, ret, err) : err->status;
+    const struct kap_scaler *s = find_scaler(target->service);
+    const void *cluster = find_cluster(config, s, target->cluster, err);
+    return cluster ? s->get(cluster, target, ret, err) : err->status;
 }
 
-enum kap_status kap_scaling_set(const struct kap_config *config, const struct kap_scale_target *what, int64_t copies,
-                                struct kap_error *err)
+enum kap_status kap_scaling_set(const struct kap_config *config, const struct kap_scale_target *target,
+                                int64_t replicas, struct kap_error *err)
 {
-    const struct kap_scaler *s = find_scaler(what->service);
-    const void *cluster = find_cluster(config, s, what->cluster, err);
-    return cluster ? s->set(cluster, what, copies, err) : err->status;
+    const struct kap_scaler *s = find_scaler(target->service);
+    const void *cluster = find_cluster(config, s, target->cluster, err);
+    return cluster ? s->set(cluster, target, replicas, err) : err->status;
 }

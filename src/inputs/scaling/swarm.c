@@ -14,8 +14,8 @@ struct swarm {
 };
 
 /* The first server that does it. `post` "": a question. */
-static enum kap_status call(const struct swarm *s, const char *path, struct kap_str post, json_t **ret,
-                            struct kap_error *err)
+static enum kap_status send_request(const struct swarm *s, const char *path, struct kap_str body, json_t **ret,
+                                    struct kap_error *err)
 {
     enum kap_status st = kap_fail(err, KAP_ENOTFOUND, "there are no servers");
     for (size_t i = 0; i < s->servers.n && st != KAP_OK; i++) {
@@ -23,23 +23,23 @@ static enum kap_status call(const struct swarm *s, const char *path, struct kap_
         KAP_AUTO_FREE char *url = kap_asprintf("%.*s%s", KAP_STR_ARG(s->servers.v[i]), path);
         if (!kap_input_request_begin(&r, url, &s->tls))
             return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-        if (post.n) {
-            kap_input_request_header(&r, "Content-Type", KAP_STR("application/json"));
-            kap_input_request_body(&r, "POST", post);
+        if (body.n) {
+            kap_input_request_add_header(&r, "Content-Type", KAP_STR("application/json"));
+            kap_input_request_set_body(&r, "POST", body);
         }
-        st = kap_input_request_json(&r, 10 * KAP_S, NULL, ret, err);
+        st = kap_input_request_send_json(&r, 10 * KAP_S, NULL, ret, err);
     }
     return st;
 }
 
 /* The service, and in it how many copies there are to be; *ret is owned. */
-static enum kap_status find_service(const struct swarm *s, struct kap_str name, json_t **ret, json_t **ret_replicated,
-                                    struct kap_error *err)
+static enum kap_status fetch_service(const struct swarm *s, struct kap_str name, json_t **ret, json_t **ret_replicated,
+                                     struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/services/");
     kap_url_escape(&path, name);
-    if (call(s, path.p, KAP_STR(""), ret, err) != KAP_OK)
+    if (send_request(s, path.p, KAP_STR(""), ret, err) != KAP_OK)
         return kap_wrap(err, "failed to get swarm service for \"%.*s\"", KAP_STR_ARG(name));
     *ret_replicated = json_object_get(json_object_get(json_object_get(*ret, "Spec"), "Mode"), "Replicated");
     if (*ret_replicated)
@@ -49,52 +49,52 @@ static enum kap_status find_service(const struct swarm *s, struct kap_str name, 
                     KAP_STR_ARG(name));
 }
 
-static enum kap_status get(const void *cluster, const struct kap_scale_target *what, int64_t *ret,
-                           struct kap_error *err)
+static enum kap_status get_replicas(const void *cluster, const struct kap_scale_target *target, int64_t *ret,
+                                    struct kap_error *err)
 {
     json_t *service, *replicated;
-    KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));
+    KAP_TRY(fetch_service(cluster, target->name, &service, &replicated, err));
     *ret = json_integer_value(json_object_get(replicated, "Replicas"));
     json_decref(service);
     return KAP_OK;
 }
 
 /* All settings of the service are sent back with their version, so that a change by another client is not undone. */
-static enum kap_status set(const void *cluster, const struct kap_scale_target *what, int64_t copies,
-                           struct kap_error *err)
+static enum kap_status set_replicas(const void *cluster, const struct kap_scale_target *target, int64_t replicas,
+                                    struct kap_error *err)
 {
-    json_t *service, *replicated, *answer = NULL;
-    KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));
-    json_object_set_new(replicated, "Replicas", json_integer(copies));
+    json_t *service, *replicated, *response = NULL;
+    KAP_TRY(fetch_service(cluster, target->name, &service, &replicated, err));
+    json_object_set_new(replicated, "Replicas", json_integer(replicas));
     const json_t *version = json_object_get(json_object_get(service, "Version"), "Index");
     const char *id = json_string_value(json_object_get(service, "ID"));
     KAP_AUTO_FREE char *path = kap_asprintf("/services/%s/update?version=%lld", id ? id : "",
                                             (long long)json_integer_value(version));
     char *spec = json_dumps(json_object_get(service, "Spec"), JSON_COMPACT);
-    const enum kap_status st = call(cluster, path, kap_str(spec), &answer, err);
+    const enum kap_status st = send_request(cluster, path, kap_str(spec), &response, err);
     free(spec);
-    json_decref(answer);
+    json_decref(response);
     json_decref(service);
     return st;
 }
 
 const struct kap_scaler kap_scaler_swarm = {
-    .section = &kap_swarm_section, .shown = "swarm cluster", .get = get, .set = set
+    .section = &kap_swarm_section, .display_name = "swarm cluster", .get = get_replicas, .set = set_replicas
 };
 
-enum kap_status kap_swarm_try(const struct kap_config *config, struct kap_str id, struct kap_error *err)
+enum kap_status kap_swarm_test_connection(const struct kap_config *config, struct kap_str id, struct kap_error *err)
 {
     size_t n;
     const struct swarm *all = kap_config_elements(config, "swarm", &n);
-    json_t *about;
+    json_t *info;
     for (size_t i = 0; i < n; i++) {
         if (!kap_str_eq(all[i].head.id, id))
             continue;
         if (!all[i].head.enabled)
             return kap_fail(err, KAP_ESTATE, "failed to get client: service is not enabled");
-        if (call(&all[i], "/info", KAP_STR(""), &about, err) != KAP_OK)
+        if (send_request(&all[i], "/info", KAP_STR(""), &info, err) != KAP_OK)
             return kap_wrap(err, "failed to query server version");
-        json_decref(about);
+        json_decref(info);
         return KAP_OK;
     }
     return kap_fail(err, KAP_ENOTFOUND, "unknown swarm cluster \"%.*s\"", KAP_STR_ARG(id));
@@ -102,14 +102,14 @@ enum kap_status kap_swarm_try(const struct kap_config *config, struct kap_str id
 
 /* ---- the section ---- */
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     struct swarm *s = config;
     *s = (struct swarm){ .head = { .id = KAP_STR("") } };
     kap_input_tls_init(&s->tls);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct swarm *s = config;
     return !s->head.enabled || s->servers.n
@@ -133,9 +133,9 @@ static const struct kap_prop props[] = {
 const struct kap_section kap_swarm_section = { .name = "swarm",
                                                .doc = "Docker Swarm clusters for swarmAutoscale.",
                                                .size = sizeof(struct swarm),
-                                               .init = init,
+                                               .init = set_defaults,
                                                .props = props,
-                                               .many = true,
+                                               .is_repeatable = true,
                                                .element_key = "id",
-                                               .overridable = true,
-                                               .check = check };
+                                               .is_overridable = true,
+                                               .check = check_section };

@@ -17,7 +17,7 @@ struct kap_aws {
 
 struct kap_aws_service {
     const char *name; /* in addresses and signatures */
-    const char *variable;
+    const char *url_variable;
     const char *version; /* of its API */
 };
 extern const struct kap_aws_service kap_aws_ec2, kap_aws_autoscaling;
@@ -26,12 +26,12 @@ extern const struct kap_aws_service kap_aws_ec2, kap_aws_autoscaling;
 enum kap_status kap_aws_call(const struct kap_aws *a, const struct kap_aws_service *service, struct kap_str parameters,
                              const _Atomic bool *cancel, struct kap_buf *ret, struct kap_error *err);
 /* Calls `found` with the text of each element at that path: "DescribeInstancesResponse/reservationSet/item/ownerId". */
-enum kap_status kap_aws_read(struct kap_str xml, const char *place, void (*found)(void *ctx, struct kap_str text),
-                             void *ctx, struct kap_error *err);
+enum kap_status kap_aws_find_elements(struct kap_str xml, const char *path,
+                                      void (*found)(void *ctx, struct kap_str text), void *ctx, struct kap_error *err);
 
-char *kap_aws_address(const struct kap_aws *a, const struct kap_aws_service *service); /* owned */
+char *kap_aws_make_url(const struct kap_aws *a, const struct kap_aws_service *service); /* owned */
 /* Fails with the reason that an answer of another status than 200 gives. */
-enum kap_status kap_aws_refused(long status, struct kap_str body, struct kap_error *err);
+enum kap_status kap_aws_parse_error(long status, struct kap_str body, struct kap_error *err);
 
 /* Who asks: the keys of the configuration, else those of the environment, of the role that a web identity stands for, of the profile in
  * the shared credentials file, or of the role of the container or the instance that this is. A profile that the configuration names comes
@@ -43,7 +43,7 @@ enum kap_status kap_aws_credentials_find(const struct kap_aws *a, const _Atomic 
                                          struct kap_aws_credentials *ret, struct kap_error *err);
 void kap_aws_credentials_done(struct kap_aws_credentials *c);
 /* Of these, the role of a web identity (aws_web_identity.c). KAP_ENOTFOUND: there is none. */
-enum kap_status kap_aws_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,
-                                     struct kap_aws_credentials *ret, struct kap_error *err);
+enum kap_status kap_aws_assume_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,
+                                            struct kap_aws_credentials *ret, struct kap_error *err);
 
 #endif

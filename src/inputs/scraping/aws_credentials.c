@@ -8,10 +8,10 @@
 
 #include <stdio.h>
 
-#define INSTANCE "http://169.254.169.254" /* the metadata service of an instance */
-#define CONTAINER "http://169.254.170.2"  /* the same for a container of ECS */
+#define INSTANCE_METADATA_URL "http://169.254.169.254" /* the metadata service of an instance */
+#define CONTAINER_METADATA_URL "http://169.254.170.2"  /* the same for a container of ECS */
 #define TOKEN_BYTES 65536
-#define INSTANCE_WAIT (2 * KAP_S)
+#define METADATA_TIMEOUT_NS (2 * KAP_S)
 
 void kap_aws_credentials_done(struct kap_aws_credentials *c)
 {
@@ -21,7 +21,8 @@ void kap_aws_credentials_done(struct kap_aws_credentials *c)
     *c = (struct kap_aws_credentials){ 0 };
 }
 
-static bool take(struct kap_aws_credentials *ret, struct kap_str key, struct kap_str secret, struct kap_str token)
+static bool copy_credentials(struct kap_aws_credentials *ret, struct kap_str key, struct kap_str secret,
+                             struct kap_str token)
 {
     if (key.n == 0 || secret.n == 0)
         return false;
@@ -31,7 +32,7 @@ static bool take(struct kap_aws_credentials *ret, struct kap_str key, struct kap
     return true;
 }
 
-static struct kap_str variable(const char *name)
+static struct kap_str get_env(const char *name)
 {
     const char *v = getenv(name);
     return kap_str(v ? v : "");
@@ -40,15 +41,15 @@ static struct kap_str variable(const char *name)
 /* ---- the shared credentials file ----
  * https://docs.aws.amazon.com/cli/latest/userguide/cli-configure-files.html */
 
-static struct kap_str profile_of(const struct kap_aws *a)
+static struct kap_str get_profile_name(const struct kap_aws *a)
 {
-    const struct kap_str given = a->profile.n ? a->profile : variable("AWS_PROFILE");
+    const struct kap_str given = a->profile.n ? a->profile : get_env("AWS_PROFILE");
     return given.n ? given : KAP_STR("default");
 }
 
-static FILE *open_file(void)
+static FILE *open_credentials_file(void)
 {
-    const struct kap_str given = variable("AWS_SHARED_CREDENTIALS_FILE"), home = variable("HOME");
+    const struct kap_str given = get_env("AWS_SHARED_CREDENTIALS_FILE"), home = get_env("HOME");
     KAP_AUTO_FREE char *path = given.n ? kap_strdup(given.p) : kap_asprintf("%s/.aws/credentials", home.p);
     return fopen(path, "re");
 }
@@ -70,23 +71,23 @@ static void read_setting(struct kap_str line, struct kap_buf values[3])
     }
 }
 
-static bool from_file(const struct kap_aws *a, struct kap_aws_credentials *ret)
+static bool load_from_file(const struct kap_aws *a, struct kap_aws_credentials *ret)
 {
-    const struct kap_str profile = profile_of(a);
-    FILE *f = open_file();
+    const struct kap_str profile = get_profile_name(a);
+    FILE *f = open_credentials_file();
     struct kap_buf values[3] = { { 0 }, { 0 }, { 0 } };
     char text[4096];
-    bool inside = false;
+    bool is_in_profile = false;
     while (f && fgets(text, sizeof text, f)) {
         const struct kap_str line = kap_str_trim(kap_str(text));
         if (line.n > 1 && line.p[0] == '[')
-            inside = kap_str_eq(kap_str_trim(kap_strn(line.p + 1, line.n - 2)), profile);
-        else if (inside)
+            is_in_profile = kap_str_eq(kap_str_trim(kap_strn(line.p + 1, line.n - 2)), profile);
+        else if (is_in_profile)
             read_setting(line, values);
     }
     if (f)
         (void)fclose(f);
-    const bool ok = take(ret, kap_buf_str(&values[0]), kap_buf_str(&values[1]), kap_buf_str(&values[2]));
+    const bool ok = copy_credentials(ret, kap_buf_str(&values[0]), kap_buf_str(&values[1]), kap_buf_str(&values[2]));
     for (size_t i = 0; i < KAP_COUNT(values); i++)
         kap_buf_done(&values[i]);
     return ok;
@@ -95,11 +96,11 @@ static bool from_file(const struct kap_aws *a, struct kap_aws_credentials *ret)
 /* ---- the role of this instance ----
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/configuring-instance-metadata-service.html (version 2) */
 
-static bool ask_instance(const char *method, const char *path, const char *header, struct kap_str value,
-                         const _Atomic bool *cancel, struct kap_buf *ret)
+static bool request_metadata(const char *method, const char *path, const char *header, struct kap_str value,
+                             const _Atomic bool *cancel, struct kap_buf *ret)
 {
-    const struct kap_str given = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT");
-    KAP_AUTO_FREE char *url = kap_asprintf("%s/latest/%s", given.n ? given.p : INSTANCE, path);
+    const struct kap_str given = get_env("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    KAP_AUTO_FREE char *url = kap_asprintf("%s/latest/%s", given.n ? given.p : INSTANCE_METADATA_URL, path);
     struct kap_input_request r;
     struct kap_input_tls tls;
     struct kap_error err;
@@ -107,25 +108,25 @@ static bool ask_instance(const char *method, const char *path, const char *heade
     kap_input_tls_init(&tls);
     if (!kap_input_request_begin(&r, url, &tls))
         return false;
-    kap_input_request_header(&r, header, value);
+    kap_input_request_add_header(&r, header, value);
     if (strcmp(method, "GET") != 0)
-        kap_input_request_body(&r, method, KAP_STR(""));
-    return kap_input_request_send(&r, INSTANCE_WAIT, cancel, &status, ret, &err) == KAP_OK && status == 200;
+        kap_input_request_set_body(&r, method, KAP_STR(""));
+    return kap_input_request_send(&r, METADATA_TIMEOUT_NS, cancel, &status, ret, &err) == KAP_OK && status == 200;
 }
 
-static bool from_instance(const _Atomic bool *cancel, struct kap_aws_credentials *ret)
+static bool fetch_from_instance(const _Atomic bool *cancel, struct kap_aws_credentials *ret)
 {
-    static const char header[] = "X-aws-ec2-metadata-token", place[] = "meta-data/iam/security-credentials/";
+    static const char header[] = "X-aws-ec2-metadata-token", roles_path[] = "meta-data/iam/security-credentials/";
     KAP_AUTO_BUF struct kap_buf token = { 0 }, role = { 0 }, keys = { 0 }, path = { 0 };
-    if (!ask_instance("PUT", "api/token", "X-aws-ec2-metadata-token-ttl-seconds", KAP_STR("60"), cancel, &token) ||
-        !ask_instance("GET", place, header, kap_buf_str(&token), cancel, &role))
+    if (!request_metadata("PUT", "api/token", "X-aws-ec2-metadata-token-ttl-seconds", KAP_STR("60"), cancel, &token) ||
+        !request_metadata("GET", roles_path, header, kap_buf_str(&token), cancel, &role))
         return false;
-    kap_buf_addf(&path, "%s%.*s", place, KAP_STR_ARG(kap_str_trim(kap_buf_str(&role))));
-    if (!ask_instance("GET", path.p, header, kap_buf_str(&token), cancel, &keys))
+    kap_buf_addf(&path, "%s%.*s", roles_path, KAP_STR_ARG(kap_str_trim(kap_buf_str(&role))));
+    if (!request_metadata("GET", path.p, header, kap_buf_str(&token), cancel, &keys))
         return false;
     json_t *j = json_loadb(keys.p, keys.n, 0, NULL);
-    const bool ok = take(ret, kap_json_get_str(j, "AccessKeyId"), kap_json_get_str(j, "SecretAccessKey"),
-                         kap_json_get_str(j, "Token"));
+    const bool ok = copy_credentials(ret, kap_json_get_str(j, "AccessKeyId"), kap_json_get_str(j, "SecretAccessKey"),
+                                     kap_json_get_str(j, "Token"));
     json_decref(j);
     return ok;
 }
@@ -136,34 +137,35 @@ static bool from_instance(const _Atomic bool *cancel, struct kap_aws_credentials
 /* Without TLS the token may only go to this machine and to the two agents. */
 static bool is_trusted(struct kap_str url)
 {
-    static const char *const begins[] = {
+    static const char *const prefixes[] = {
         "https://",     "http://127.",           "http://localhost:",      "http://localhost/",
         "http://[::1]", "http://169.254.170.2/", "http://169.254.170.23/", "http://[fd00:ec2::23]"
     };
-    for (size_t i = 0; i < KAP_COUNT(begins); i++)
-        if (kap_str_has_prefix(url, kap_str(begins[i])))
+    for (size_t i = 0; i < KAP_COUNT(prefixes); i++)
+        if (kap_str_has_prefix(url, kap_str(prefixes[i])))
             return true;
     return false;
 }
 
-static enum kap_status container_token(struct kap_buf *ret, struct kap_error *err)
+static enum kap_status read_container_token(struct kap_buf *ret, struct kap_error *err)
 {
-    const struct kap_str file = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+    const struct kap_str file = get_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     if (file.n)
         return kap_text_read_file(file.p, TOKEN_BYTES, ret, err); /* it is renewed from time to time */
-    kap_buf_add(ret, variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"));
+    kap_buf_add(ret, get_env("AWS_CONTAINER_AUTHORIZATION_TOKEN"));
     return KAP_OK;
 }
 
 /* KAP_ENOTFOUND: this is no such container. One that is does not take the role of the machine below it. */
-static enum kap_status from_container(const _Atomic bool *cancel, struct kap_aws_credentials *ret,
-                                      struct kap_error *err)
+static enum kap_status fetch_from_container(const _Atomic bool *cancel, struct kap_aws_credentials *ret,
+                                            struct kap_error *err)
 {
-    const struct kap_str part = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
-                         whole = variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
-    if (part.n == 0 && whole.n == 0)
+    const struct kap_str relative_uri = get_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
+                         full_uri = get_env("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    if (relative_uri.n == 0 && full_uri.n == 0)
         return KAP_ENOTFOUND;
-    KAP_AUTO_FREE char *url = part.n ? kap_asprintf("%s%s", CONTAINER, part.p) : kap_strdup(whole.p);
+    KAP_AUTO_FREE char *url = relative_uri.n ? kap_asprintf("%s%s", CONTAINER_METADATA_URL, relative_uri.p)
+                                             : kap_strdup(full_uri.p);
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     struct kap_input_request r;
     struct kap_input_tls tls;
@@ -171,15 +173,15 @@ static enum kap_status from_container(const _Atomic bool *cancel, struct kap_aws
     if (!is_trusted(kap_str(url)))
         return kap_fail(err, KAP_EINVAL,
                         "AWS_CONTAINER_CREDENTIALS_FULL_URI must begin with https:// or lead to this machine");
-    KAP_TRY(container_token(&token, err));
+    KAP_TRY(read_container_token(&token, err));
     kap_input_tls_init(&tls);
     if (!kap_input_request_begin(&r, url, &tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    kap_input_request_header(&r, "Authorization", kap_str_trim(kap_buf_str(&token)));
-    if (kap_input_request_json(&r, INSTANCE_WAIT, cancel, &keys, err) != KAP_OK)
+    kap_input_request_add_header(&r, "Authorization", kap_str_trim(kap_buf_str(&token)));
+    if (kap_input_request_send_json(&r, METADATA_TIMEOUT_NS, cancel, &keys, err) != KAP_OK)
         return kap_wrap(err, "credentials of the container");
-    const bool ok = take(ret, kap_json_get_str(keys, "AccessKeyId"), kap_json_get_str(keys, "SecretAccessKey"),
-                         kap_json_get_str(keys, "Token"));
+    const bool ok = copy_credentials(ret, kap_json_get_str(keys, "AccessKeyId"),
+                                     kap_json_get_str(keys, "SecretAccessKey"), kap_json_get_str(keys, "Token"));
     json_decref(keys);
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "credentials of the container: the response has none");
 }
@@ -187,19 +189,20 @@ static enum kap_status from_container(const _Atomic bool *cancel, struct kap_aws
 enum kap_status kap_aws_credentials_find(const struct kap_aws *a, const _Atomic bool *cancel,
                                          struct kap_aws_credentials *ret, struct kap_error *err)
 {
-    if (take(ret, a->access_key, a->secret_key, KAP_STR("")) ||
-        take(ret, variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")) ||
-        (a->profile.n && from_file(a, ret)))
+    if (copy_credentials(ret, a->access_key, a->secret_key, KAP_STR("")) ||
+        copy_credentials(ret, get_env("AWS_ACCESS_KEY_ID"), get_env("AWS_SECRET_ACCESS_KEY"),
+                         get_env("AWS_SESSION_TOKEN")) ||
+        (a->profile.n && load_from_file(a, ret)))
         return KAP_OK;
-    const enum kap_status web = kap_aws_web_identity(a, cancel, ret, err);
+    const enum kap_status web = kap_aws_assume_web_identity(a, cancel, ret, err);
     if (web != KAP_ENOTFOUND)
         return web;
-    if (from_file(a, ret))
+    if (load_from_file(a, ret))
         return KAP_OK;
-    const enum kap_status container = from_container(cancel, ret, err);
+    const enum kap_status container = fetch_from_container(cancel, ret, err);
     if (container != KAP_ENOTFOUND)
         return container;
-    if (from_instance(cancel, ret))
+    if (fetch_from_instance(cancel, ret))
         return KAP_OK;
     return kap_fail(err, KAP_ENOTFOUND,
                     "there are no credentials for AWS: give access-key and secret-key, or a profile that exists");

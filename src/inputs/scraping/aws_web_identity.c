@@ -18,7 +18,7 @@ static void add_parameter(struct kap_buf *form, const char *name, struct kap_str
     kap_url_escape(form, value);
 }
 
-static void keep(void *ctx, struct kap_str text)
+static void store_text(void *ctx, struct kap_str text)
 {
     char **to = ctx;
     kap_free(*to);
@@ -37,17 +37,17 @@ static enum kap_status read_credentials(struct kap_str xml, struct kap_aws_crede
         { CREDENTIALS "SessionToken", &ret->token },
     };
     for (size_t i = 0; i < KAP_COUNT(parts); i++)
-        KAP_TRY(kap_aws_read(xml, parts[i].place, keep, parts[i].to, err));
+        KAP_TRY(kap_aws_find_elements(xml, parts[i].place, store_text, parts[i].to, err));
     return ret->key && ret->secret && ret->token ? KAP_OK : kap_fail(err, KAP_EIO, "the response has no credentials");
 }
 
 /* The token is its own proof: the request has no signature. */
-static enum kap_status ask(const struct kap_aws *a, struct kap_str role, struct kap_str token,
-                           const _Atomic bool *cancel, struct kap_aws_credentials *ret, struct kap_error *err)
+static enum kap_status assume_role(const struct kap_aws *a, struct kap_str role, struct kap_str token,
+                                   const _Atomic bool *cancel, struct kap_aws_credentials *ret, struct kap_error *err)
 {
     const char *session = getenv("AWS_ROLE_SESSION_NAME");
-    KAP_AUTO_BUF struct kap_buf form = { 0 }, answer = { 0 };
-    KAP_AUTO_FREE char *url = kap_aws_address(a, &sts);
+    KAP_AUTO_BUF struct kap_buf form = { 0 }, response = { 0 };
+    KAP_AUTO_FREE char *url = kap_aws_make_url(a, &sts);
     struct kap_input_request r;
     struct kap_input_tls tls;
     long status;
@@ -58,14 +58,14 @@ static enum kap_status ask(const struct kap_aws *a, struct kap_str role, struct 
     kap_input_tls_init(&tls);
     if (!kap_input_request_begin(&r, url, &tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    kap_input_request_body(&r, "POST", kap_buf_str(&form));
-    KAP_TRY(kap_input_request_send(&r, 30 * KAP_S, cancel, &status, &answer, err));
-    return status == 200 ? read_credentials(kap_buf_str(&answer), ret, err)
-                         : kap_aws_refused(status, kap_buf_str(&answer), err);
+    kap_input_request_set_body(&r, "POST", kap_buf_str(&form));
+    KAP_TRY(kap_input_request_send(&r, 30 * KAP_S, cancel, &status, &response, err));
+    return status == 200 ? read_credentials(kap_buf_str(&response), ret, err)
+                         : kap_aws_parse_error(status, kap_buf_str(&response), err);
 }
 
-enum kap_status kap_aws_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,
-                                     struct kap_aws_credentials *ret, struct kap_error *err)
+enum kap_status kap_aws_assume_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,
+                                            struct kap_aws_credentials *ret, struct kap_error *err)
 {
     const char *role = getenv("AWS_ROLE_ARN"), *file = getenv("AWS_WEB_IDENTITY_TOKEN_FILE");
     KAP_AUTO_BUF struct kap_buf token = { 0 };
@@ -76,7 +76,7 @@ enum kap_status kap_aws_web_identity(const struct kap_aws *a, const _Atomic bool
     *ret = (struct kap_aws_credentials){ 0 };
     enum kap_status st = kap_text_read_file(file, TOKEN_BYTES, &token, err); /* it is renewed from time to time */
     if (st == KAP_OK)
-        st = ask(a, kap_str(role), kap_str_trim(kap_buf_str(&token)), cancel, ret, err);
+        st = assume_role(a, kap_str(role), kap_str_trim(kap_buf_str(&token)), cancel, ret, err);
     if (st == KAP_OK)
         return KAP_OK;
     kap_aws_credentials_done(ret);

@@ -18,11 +18,12 @@ struct source {
     const struct kap_discoverer *kind;
     const struct kap_discovery *config; /* stays valid */
     struct kap_found found;
-    int64_t due_ns;  /* by kap_clock_mono(); INT64_MAX: never again */
-    int64_t look_ns; /* when to look again at the latest, if the state of the source shows whether it has changed */
-    uint64_t state;
-    bool used, failing;
-    bool busy;           /* A job looks at it, so it must not be freed. */
+    int64_t due_ns; /* by kap_clock_mono(); INT64_MAX: never again */
+    int64_t
+        next_update_ns; /* when to look again at the latest, if the state of the source shows whether it has changed */
+    uint64_t fingerprint;
+    bool is_used, is_failing;
+    bool is_busy;        /* A job looks at it, so it must not be freed. */
     int64_t began_ns;    /* of that job */
     _Atomic bool cancel; /* The result of that job is not needed any more. */
     struct source *next;
@@ -34,7 +35,7 @@ struct kap_discoveries {
     struct kap_timer timer;
     kap_mutex lock; /* guards what is below */
     struct source *sources;
-    pthread_cond_t ended; /* a job */
+    pthread_cond_t job_ended; /* a job */
 };
 
 static const struct kap_discoverer *const kinds[] = {
@@ -51,14 +52,14 @@ static const struct kap_discoverer *find_kind(struct kap_str name)
     return NULL;
 }
 
-bool kap_discoveries_knows(struct kap_str kind)
+bool kap_discoveries_supports_kind(struct kap_str kind)
 {
     return find_kind(kind) != NULL;
 }
 
 /* ---- looking ---- */
 
-static bool same_labels(const struct kap_found_target *a, const struct kap_found_target *b)
+static bool have_same_labels(const struct kap_found_target *a, const struct kap_found_target *b)
 {
     bool same = a->nlabels == b->nlabels;
     for (size_t i = 0; same && i < a->nlabels; i++)
@@ -66,77 +67,78 @@ static bool same_labels(const struct kap_found_target *a, const struct kap_found
     return same;
 }
 
-static bool is_same(const struct kap_found *a, const struct kap_found *b)
+static bool have_same_targets(const struct kap_found *a, const struct kap_found *b)
 {
     bool same = a->n == b->n;
     for (size_t i = 0; same && i < a->n; i++)
-        same = kap_str_eq(a->v[i].address, b->v[i].address) && same_labels(&a->v[i], &b->v[i]);
+        same = kap_str_eq(a->v[i].address, b->v[i].address) && have_same_labels(&a->v[i], &b->v[i]);
     return same;
 }
 
-static void report(struct source *s, enum kap_status st, const struct kap_error *err)
+static void report_result(struct source *s, enum kap_status st, const struct kap_error *err)
 {
-    if (st != KAP_OK && !s->failing)
+    if (st != KAP_OK && !s->is_failing)
         kap_log(KAP_LOG_WARN, "scraper", "discovery failed: keeping the previous targets",
                 kap_kv_s("discoverer", s->kind->section.name), kap_kv_n("id", s->config->id),
                 kap_kv_s("err", err->msg));
-    else if (st == KAP_OK && s->failing)
+    else if (st == KAP_OK && s->is_failing)
         kap_log(KAP_LOG_INFO, "scraper", "discovery works again", kap_kv_s("discoverer", s->kind->section.name),
                 kap_kv_n("id", s->config->id));
-    s->failing = st != KAP_OK;
-    if (s->failing)
+    s->is_failing = st != KAP_OK;
+    if (s->is_failing)
         kap_problem_raise(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name),
                           "discovery %s fails, so its targets are not updated: %s", s->name, err->msg);
 }
 
 static void set_due(struct source *s)
 {
-    s->due_ns = s->kind->state ? KAP_MIN(s->look_ns, kap_clock_mono(&kap_clock_system) + WATCH_NS) : s->look_ns;
+    s->due_ns = s->kind->get_fingerprint ? KAP_MIN(s->next_update_ns, kap_clock_mono(&kap_clock_system) + WATCH_NS)
+                                         : s->next_update_ns;
 }
 
-/* Under the lock, as look(). */
-static bool is_worth_a_look(struct kap_discoveries *d, const struct source *s)
+/* Under the lock, as update_targets(). */
+static bool needs_update(struct kap_discoveries *d, const struct source *s)
 {
     const struct kap_discovery *config = s->config;
-    if (!s->kind->state || s->look_ns <= kap_clock_mono(&kap_clock_system))
+    if (!s->kind->get_fingerprint || s->next_update_ns <= kap_clock_mono(&kap_clock_system))
         return true;
     kap_unlock(&d->lock);
-    const uint64_t state = s->kind->state(config);
+    const uint64_t fingerprint = s->kind->get_fingerprint(config);
     kap_lock(&d->lock);
-    return state != s->state || config != s->config;
+    return fingerprint != s->fingerprint || config != s->config;
 }
 
 /* Under the lock, which is released while it looks. */
-static void look(struct kap_discoveries *d, struct source *s)
+static void update_targets(struct kap_discoveries *d, struct source *s)
 {
     struct kap_found found;
     struct kap_error err = { 0 };
     const struct kap_discovery *config = s->config;
     kap_found_init(&found);
-    found.before = &s->found; /* which only this job changes */
+    found.previous = &s->found; /* which only this job changes */
     kap_unlock(&d->lock);
-    const uint64_t state = s->kind->state ? s->kind->state(config) : 0;
-    const enum kap_status st = s->kind->look(config, &s->cancel, &found, &err);
+    const uint64_t fingerprint = s->kind->get_fingerprint ? s->kind->get_fingerprint(config) : 0;
+    const enum kap_status st = s->kind->find_targets(config, &s->cancel, &found, &err);
     kap_lock(&d->lock);
-    bool other = false;
+    bool has_changed = false;
     if (atomic_load(&s->cancel)) { /* of no use any more */
         kap_found_done(&found);
         return;
     }
-    report(s, st, &err);
-    found.before = NULL;
-    s->state = state;
-    if (st == KAP_OK || found.in_part) {
-        other = !is_same(&found, &s->found);
+    report_result(s, st, &err);
+    found.previous = NULL;
+    s->fingerprint = fingerprint;
+    if (st == KAP_OK || found.is_usable_on_error) {
+        has_changed = !have_same_targets(&found, &s->found);
         const struct kap_found old = s->found;
         s->found = found;
         found = old;
     }
     kap_found_done(&found);
-    s->look_ns = config->refresh_ns > 0 ? kap_clock_mono(&kap_clock_system) + config->refresh_ns : INT64_MAX;
+    s->next_update_ns = config->refresh_ns > 0 ? kap_clock_mono(&kap_clock_system) + config->refresh_ns : INT64_MAX;
     set_due(s);
     kap_unlock(&d->lock);
-    if (other)
+    if (has_changed)
         d->changed(d->ctx);
     kap_lock(&d->lock);
 }
@@ -155,27 +157,27 @@ static void update_source(void *source)
     struct source *s = source;
     struct kap_discoveries *d = s->owner;
     kap_lock(&d->lock);
-    if (is_worth_a_look(d, s))
-        look(d, s);
+    if (needs_update(d, s))
+        update_targets(d, s);
     else
         set_due(s);
-    if (!s->failing)
+    if (!s->is_failing)
         kap_problem_end(KAP_PROBLEM_DISCOVERY_FAILS, kap_str(s->name));
-    s->busy = false;
+    s->is_busy = false;
     kap_timer_within(&d->timer, 0);
-    pthread_cond_signal(&d->ended);
+    pthread_cond_signal(&d->job_ended);
     kap_unlock(&d->lock);
 }
 
 /* Under the lock. Returns when the source needs the timer again. */
-static int64_t tend_source(struct source *s, int64_t now_ns)
+static int64_t check_source(struct source *s, int64_t now_ns)
 {
-    if (!s->busy && s->due_ns > now_ns)
+    if (!s->is_busy && s->due_ns > now_ns)
         return s->due_ns;
-    if (!s->busy) {
+    if (!s->is_busy) {
         atomic_store(&s->cancel, false);
         s->began_ns = now_ns;
-        s->busy = kap_run_in_background("discovery", update_source, s);
+        s->is_busy = kap_run_in_background("discovery", update_source, s);
         return now_ns + WATCH_NS;
     }
     if (now_ns < s->began_ns + HANGS_NS)
@@ -185,7 +187,7 @@ static int64_t tend_source(struct source *s, int64_t now_ns)
     return INT64_MAX;
 }
 
-static int64_t tend_sources(void *ctx)
+static int64_t check_sources(void *ctx)
 {
     struct kap_discoveries *d = ctx;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -193,12 +195,12 @@ static int64_t tend_sources(void *ctx)
     kap_lock(&d->lock);
     for (struct source **at = &d->sources; *at;) {
         struct source *s = *at;
-        if (!s->used && !s->busy) {
+        if (!s->is_used && !s->is_busy) {
             *at = s->next;
             free_source(s);
             continue;
         }
-        const int64_t due_ns = tend_source(s, now_ns);
+        const int64_t due_ns = check_source(s, now_ns);
         next_ns = KAP_MIN(next_ns, due_ns);
         at = &s->next;
     }
@@ -221,8 +223,8 @@ static const struct kap_discovery *find_config(const struct kap_config *config, 
     return NULL;
 }
 
-enum kap_status kap_discoveries_try(const struct kap_config *config, struct kap_str kind, struct kap_str id,
-                                    struct kap_error *err)
+enum kap_status kap_discoveries_test(const struct kap_config *config, struct kap_str kind, struct kap_str id,
+                                     struct kap_error *err)
 {
     static const _Atomic bool never = false;
     const struct kap_discoverer *k = find_kind(kind);
@@ -233,7 +235,7 @@ enum kap_status kap_discoveries_try(const struct kap_config *config, struct kap_
     if (!c)
         return kap_fail(err, KAP_EINVAL, "discoverer \"%.*s\" is not enabled or does not exist", KAP_STR_ARG(id));
     kap_found_init(&found);
-    const enum kap_status st = k->look(c, &never, &found, err);
+    const enum kap_status st = k->find_targets(c, &never, &found, err);
     kap_found_done(&found);
     return st;
 }
@@ -241,20 +243,20 @@ enum kap_status kap_discoveries_try(const struct kap_config *config, struct kap_
 static struct source *find_source(const struct kap_discoveries *d, const struct kap_discovery_use *use)
 {
     for (struct source *s = d->sources; s; s = s->next)
-        if (s->used && kap_str_is(use->kind, s->kind->section.name) && kap_str_eq(s->config->id, use->id))
+        if (s->is_used && kap_str_is(use->kind, s->kind->section.name) && kap_str_eq(s->config->id, use->id))
             return s;
     return NULL;
 }
 
 /* One that was there keeps its targets until it has looked with the new configuration. */
-static void use_one(struct kap_discoveries *d, const struct kap_config *config, const struct kap_discovery_use *use)
+static void use_section(struct kap_discoveries *d, const struct kap_config *config, const struct kap_discovery_use *use)
 {
     const struct kap_discoverer *kind = find_kind(use->kind);
     const struct kap_discovery *c = kind ? find_config(config, kind, use->id) : NULL;
     struct source *s = d->sources;
     while (s && (s->kind != kind || !c || !kap_str_eq(s->config->id, c->id)))
         s = s->next;
-    if (!c || (s && s->used))
+    if (!c || (s && s->is_used))
         return;
     if (!s) {
         s = KAP_NEW(struct source);
@@ -265,26 +267,26 @@ static void use_one(struct kap_discoveries *d, const struct kap_config *config, 
         d->sources = s;
     }
     s->config = c;
-    s->used = true;
-    s->due_ns = s->look_ns = 0;
+    s->is_used = true;
+    s->due_ns = s->next_update_ns = 0;
 }
 
-void kap_discoveries_use(struct kap_discoveries *d, const struct kap_config *config,
-                         const struct kap_discovery_use *uses, size_t n)
+void kap_discoveries_set_used(struct kap_discoveries *d, const struct kap_config *config,
+                              const struct kap_discovery_use *uses, size_t n)
 {
     kap_lock(&d->lock);
     for (struct source *s = d->sources; s; s = s->next) {
-        s->used = false;
+        s->is_used = false;
         atomic_store(&s->cancel, true);
     }
     for (size_t i = 0; i < n; i++)
-        use_one(d, config, &uses[i]);
+        use_section(d, config, &uses[i]);
     kap_timer_within(&d->timer, 0);
     kap_unlock(&d->lock);
 }
 
-bool kap_discoveries_each(struct kap_discoveries *d, const struct kap_discovery_use *use,
-                          void (*fn)(void *ctx, const struct kap_found_target *t), void *ctx)
+bool kap_discoveries_visit_targets(struct kap_discoveries *d, const struct kap_discovery_use *use,
+                                   void (*fn)(void *ctx, const struct kap_found_target *t), void *ctx)
 {
     kap_lock(&d->lock);
     const struct source *s = find_source(d, use);
@@ -304,8 +306,8 @@ enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struc
     d->changed = changed;
     d->ctx = ctx;
     kap_mutex_init(&d->lock, "scraping/discoveries");
-    pthread_cond_init(&d->ended, NULL);
-    kap_timer_start(&d->timer, "discovery", tend_sources, d, KAP_TIMER_IDLE);
+    pthread_cond_init(&d->job_ended, NULL);
+    kap_timer_start(&d->timer, "discovery", check_sources, d, KAP_TIMER_IDLE);
     *ret = d;
     return KAP_OK;
 }
@@ -319,10 +321,10 @@ void kap_discoveries_free(struct kap_discoveries *d)
     for (struct source *s = d->sources; s; s = s->next)
         atomic_store(&s->cancel, true);
     for (const struct source *s = d->sources; s; s = s->next)
-        while (s->busy)
-            kap_cond_wait(&d->ended, &d->lock);
+        while (s->is_busy)
+            kap_cond_wait(&d->job_ended, &d->lock);
     kap_unlock(&d->lock);
-    pthread_cond_destroy(&d->ended);
+    pthread_cond_destroy(&d->job_ended);
     for (struct source *next; d->sources; d->sources = next) {
         next = d->sources->next;
         free_source(d->sources);

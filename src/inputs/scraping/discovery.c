@@ -30,10 +30,10 @@ void kap_found_add(struct kap_found *f, struct kap_str address, const struct kap
                                                  kap_arena_str(f->arena, labels[i].value) };
 }
 
-void kap_found_keep(struct kap_found *f)
+void kap_found_keep_previous(struct kap_found *f)
 {
-    for (size_t i = 0; f->before && i < f->before->n; i++) {
-        const struct kap_found_target *t = &f->before->v[i];
+    for (size_t i = 0; f->previous && i < f->previous->n; i++) {
+        const struct kap_found_target *t = &f->previous->v[i];
         if (kap_str_eq(t->source, f->source))
             kap_found_add(f, t->address, t->labels, t->nlabels);
     }

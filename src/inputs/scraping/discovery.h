@@ -31,9 +31,9 @@ struct kap_found {
     struct kap_arena *arena;
     struct kap_found_target *v;
     size_t n, cap;
-    struct kap_str source;          /* of the targets that are added next */
-    const struct kap_found *before; /* the previous result, during an update; may be NULL */
-    bool in_part;                   /* a failed look is of use: what could not be asked is as before */
+    struct kap_str source;            /* of the targets that are added next */
+    const struct kap_found *previous; /* the previous result, during an update; may be NULL */
+    bool is_usable_on_error;          /* a failed look is of use: what could not be asked is as before */
 };
 
 void kap_found_init(struct kap_found *f);
@@ -41,17 +41,17 @@ void kap_found_done(struct kap_found *f);
 /* Copies; an empty address is left out. */
 void kap_found_add(struct kap_found *f, struct kap_str address, const struct kap_reading_tag *labels, size_t nlabels);
 /* Keeps what the present source had before. */
-void kap_found_keep(struct kap_found *f);
+void kap_found_keep_previous(struct kap_found *f);
 /* "host:port", with brackets around an IPv6 address. */
 void kap_found_add_port(struct kap_found *f, struct kap_str host, int64_t port);
 
 struct kap_discoverer {
     struct kap_section section;
     /* Everything that there is now; a failure leaves what was found before. */
-    enum kap_status (*look)(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err);
+    enum kap_status (*find_targets)(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err);
     /* Something that differs when there is more to find, asked every second. NULL: it takes a look to know. */
-    uint64_t (*state)(const void *config);
+    uint64_t (*get_fingerprint)(const void *config);
 };
 
 /* All kinds. */

@@ -11,7 +11,7 @@
 #include "base/percent.h"
 #include "config/http_client.h"
 
-#define WAIT (30 * KAP_S)
+#define REQUEST_TIMEOUT_NS (30 * KAP_S)
 
 struct discovery {
     struct kap_discovery head;
@@ -19,41 +19,41 @@ struct discovery {
     int64_t port;
 };
 
-struct look {
+struct lookup {
     const struct discovery *config;
     const char *endpoint;
     struct kap_buf bearer;
     const _Atomic bool *cancel;
 };
 
-static const char *server(const char *variable, const char *usual)
+static const char *get_env_or(const char *variable, const char *fallback)
 {
     const char *given = getenv(variable);
-    return given ? given : usual;
+    return given ? given : fallback;
 }
 
-static enum kap_status ask(const struct look *l, const char *url, struct kap_str form, json_t **ret,
-                           struct kap_error *err)
+static enum kap_status send_request(const struct lookup *l, const char *url, struct kap_str form, json_t **ret,
+                                    struct kap_error *err)
 {
     struct kap_input_request r;
     struct kap_input_tls tls;
     kap_input_tls_init(&tls);
     if (!kap_input_request_begin(&r, url, &tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    kap_input_request_header(&r, "Authorization", kap_buf_str(&l->bearer));
+    kap_input_request_add_header(&r, "Authorization", kap_buf_str(&l->bearer));
     if (form.n)
-        kap_input_request_body(&r, "POST", form);
-    return kap_input_request_json(&r, WAIT, l->cancel, ret, err);
+        kap_input_request_set_body(&r, "POST", form);
+    return kap_input_request_send_json(&r, REQUEST_TIMEOUT_NS, l->cancel, ret, err);
 }
 
 /* https://learn.microsoft.com/en-us/entra/identity-platform/v2-oauth2-client-creds-grant-flow */
-static enum kap_status log_in(struct look *l, struct kap_error *err)
+static enum kap_status log_in(struct lookup *l, struct kap_error *err)
 {
     const struct discovery *d = l->config;
     KAP_AUTO_BUF struct kap_buf form = { 0 };
-    json_t *answer;
+    json_t *response;
     KAP_AUTO_FREE char *url = kap_asprintf("%s/%.*s/oauth2/v2.0/token",
-                                           server("AZURE_AUTHORITY_HOST", "https://login.microsoftonline.com"),
+                                           get_env_or("AZURE_AUTHORITY_HOST", "https://login.microsoftonline.com"),
                                            KAP_STR_ARG(d->tenant_id));
     kap_buf_adds(&form, "grant_type=client_credentials&client_id=");
     kap_url_escape(&form, d->client_id);
@@ -62,13 +62,13 @@ static enum kap_status log_in(struct look *l, struct kap_error *err)
     kap_buf_adds(&form, "&scope=");
     kap_url_escape(&form, kap_str(l->endpoint));
     kap_buf_adds(&form, "%2F.default");
-    KAP_TRY(ask(l, url, kap_buf_str(&form), &answer, err));
-    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_json_get_str(answer, "access_token")));
-    json_decref(answer);
+    KAP_TRY(send_request(l, url, kap_buf_str(&form), &response, err));
+    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_json_get_str(response, "access_token")));
+    json_decref(response);
     return KAP_OK;
 }
 
-static bool has_last_twice(const struct kap_found *found)
+static bool is_last_duplicate(const struct kap_found *found)
 {
     for (size_t i = 0; i + 1 < found->n; i++)
         if (kap_str_eq(found->v[i].address, found->v[found->n - 1].address))
@@ -78,52 +78,53 @@ static bool has_last_twice(const struct kap_found *found)
 
 /* For a stopped machine it is not known which interface is the primary one. Interfaces in scale sets have an API
  * version of their own. */
-static enum kap_status add_interface(const struct look *l, struct kap_str id, struct kap_found *ret,
+static enum kap_status add_interface(const struct lookup *l, struct kap_str id, struct kap_found *ret,
                                      struct kap_error *err)
 {
-    json_t *answer;
-    const bool scaled = memmem(id.p, id.n, "/virtualMachineScaleSets/", strlen("/virtualMachineScaleSets/"));
+    json_t *response;
+    const bool is_in_scale_set = memmem(id.p, id.n, "/virtualMachineScaleSets/", strlen("/virtualMachineScaleSets/"));
     KAP_AUTO_FREE char *url = kap_asprintf("%s%.*s?api-version=%s", l->endpoint, KAP_STR_ARG(id),
-                                           scaled ? "2018-10-01" : "2023-05-01");
-    const enum kap_status st = ask(l, url, KAP_STR(""), &answer, err);
+                                           is_in_scale_set ? "2018-10-01" : "2023-05-01");
+    const enum kap_status st = send_request(l, url, KAP_STR(""), &response, err);
     if (st == KAP_ENOTFOUND) /* it is gone since the list was made */
         return KAP_OK;
     KAP_TRY(st);
-    const json_t *about = json_object_get(answer, "properties");
-    const json_t *first = json_array_get(json_object_get(about, "ipConfigurations"), 0);
-    if (json_is_true(json_object_get(about, "primary")))
+    const json_t *properties = json_object_get(response, "properties");
+    const json_t *first = json_array_get(json_object_get(properties, "ipConfigurations"), 0);
+    if (json_is_true(json_object_get(properties, "primary")))
         kap_found_add_port(ret, kap_json_get_str(json_object_get(first, "properties"), "privateIPAddress"),
                            l->config->port);
-    ret->n -= has_last_twice(ret); /* flexible scale sets are made of machines that are listed by themselves as well */
-    json_decref(answer);
+    ret->n -= is_last_duplicate(
+        ret); /* flexible scale sets are made of machines that are listed by themselves as well */
+    json_decref(response);
     return KAP_OK;
 }
 
 /* Adds what one item of a list stands for. */
-typedef enum kap_status (*item_fn)(const struct look *l, const json_t *item, struct kap_found *ret,
+typedef enum kap_status (*item_fn)(const struct lookup *l, const json_t *item, struct kap_found *ret,
                                    struct kap_error *err);
 
-static enum kap_status add_all(const struct look *l, const char *path, item_fn add, struct kap_found *ret,
+static enum kap_status add_all(const struct lookup *l, const char *path, item_fn add, struct kap_found *ret,
                                struct kap_error *err)
 {
     char *url = kap_asprintf("%s%s?api-version=2023-03-01", l->endpoint, path);
     enum kap_status st = KAP_OK;
     while (url && st == KAP_OK && !atomic_load(l->cancel)) {
-        json_t *answer = NULL;
-        st = ask(l, url, KAP_STR(""), &answer, err);
-        const json_t *items = st == KAP_OK ? json_object_get(answer, "value") : NULL;
+        json_t *response = NULL;
+        st = send_request(l, url, KAP_STR(""), &response, err);
+        const json_t *items = st == KAP_OK ? json_object_get(response, "value") : NULL;
         for (size_t i = 0; st == KAP_OK && i < json_array_size(items); i++)
             st = add(l, json_array_get(items, i), ret, err);
         kap_free(url);
-        const struct kap_str next = kap_json_get_str(answer, "nextLink");
+        const struct kap_str next = kap_json_get_str(response, "nextLink");
         url = kap_str_has_prefix(next, kap_str(l->endpoint)) ? kap_strndup(next.p, next.n) : NULL;
-        json_decref(answer);
+        json_decref(response);
     }
     kap_free(url);
     return st;
 }
 
-static enum kap_status add_machine(const struct look *l, const json_t *machine, struct kap_found *ret,
+static enum kap_status add_machine(const struct lookup *l, const json_t *machine, struct kap_found *ret,
                                    struct kap_error *err)
 {
     const json_t *network = json_object_get(json_object_get(machine, "properties"), "networkProfile");
@@ -133,7 +134,7 @@ static enum kap_status add_machine(const struct look *l, const json_t *machine, 
     return KAP_OK;
 }
 
-static enum kap_status add_scale_set(const struct look *l, const json_t *set, struct kap_found *ret,
+static enum kap_status add_scale_set(const struct lookup *l, const json_t *set, struct kap_found *ret,
                                      struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%.*s/virtualMachines", KAP_STR_ARG(kap_json_get_str(set, "id")));
@@ -141,7 +142,7 @@ static enum kap_status add_scale_set(const struct look *l, const json_t *set, st
     return st == KAP_ENOTFOUND ? KAP_OK : st; /* it is gone since the list was made */
 }
 
-static enum kap_status look_at_all(struct look *l, struct kap_found *ret, struct kap_error *err)
+static enum kap_status add_all_machines(struct lookup *l, struct kap_found *ret, struct kap_error *err)
 {
     KAP_TRY(log_in(l, err));
     KAP_AUTO_FREE char *compute = kap_asprintf("/subscriptions/%.*s/providers/Microsoft.Compute",
@@ -153,18 +154,18 @@ static enum kap_status look_at_all(struct look *l, struct kap_found *ret, struct
     return st == KAP_ESTATE || st == KAP_ENOTFOUND ? KAP_OK : st; /* who may not see them has the machines */
 }
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
-    struct look l = { .config = config,
-                      .endpoint = server("ARM_ENDPOINT", "https://management.azure.com"),
-                      .cancel = cancel };
-    const enum kap_status st = look_at_all(&l, ret, err);
+    struct lookup l = { .config = config,
+                        .endpoint = get_env_or("ARM_ENDPOINT", "https://management.azure.com"),
+                        .cancel = cancel };
+    const enum kap_status st = add_all_machines(&l, ret, err);
     kap_buf_done(&l.bearer);
     return st;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     *(struct discovery *)config = (struct discovery){ .head = { .id = none, .refresh_ns = 5 * KAP_MINUTE },
@@ -175,7 +176,7 @@ static void init(void *config)
                                                       .port = 80 };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_discovery_check_id("azure discovery", config, err);
 }
@@ -201,10 +202,10 @@ const struct kap_discoverer kap_discoverer_azure = { .section = { .name = "azure
                                                                   .doc = "Targets of scrapers: virtual machines of "
                                                                          "Azure, also those of scale sets.",
                                                                   .size = sizeof(struct discovery),
-                                                                  .init = init,
+                                                                  .init = set_defaults,
                                                                   .props = props,
-                                                                  .many = true,
+                                                                  .is_repeatable = true,
                                                                   .element_key = "id",
-                                                                  .overridable = true,
-                                                                  .check = check },
-                                                     .look = look };
+                                                                  .is_overridable = true,
+                                                                  .check = check_section },
+                                                     .find_targets = find_targets };

@@ -15,8 +15,8 @@ struct discovery {
 };
 
 /* GET /v1/catalog/PATH */
-static enum kap_status ask(const struct discovery *d, const char *path, const _Atomic bool *cancel, json_t **ret,
-                           struct kap_error *err)
+static enum kap_status query_catalog(const struct discovery *d, const char *path, const _Atomic bool *cancel,
+                                     json_t **ret, struct kap_error *err)
 {
     struct kap_input_request r;
     KAP_AUTO_BUF struct kap_buf url = { 0 };
@@ -25,9 +25,9 @@ static enum kap_status ask(const struct discovery *d, const char *path, const _A
         kap_buf_addf(&url, "?dc=%.*s", KAP_STR_ARG(d->datacenter));
     if (!kap_input_request_begin(&r, url.p, &d->tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    kap_input_request_header(&r, "X-Consul-Token", d->token);
-    kap_input_request_login(&r, d->username, d->password);
-    return kap_input_request_json(&r, 10 * KAP_S, cancel, ret, err);
+    kap_input_request_add_header(&r, "X-Consul-Token", d->token);
+    kap_input_request_set_login(&r, d->username, d->password);
+    return kap_input_request_send_json(&r, 10 * KAP_S, cancel, ret, err);
 }
 
 /* A service may have an address of its own, else it is at that of its node. */
@@ -47,7 +47,7 @@ static enum kap_status add_service(const struct discovery *d, const char *name, 
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "service/");
     kap_url_escape_part(&path, kap_str(name));
-    KAP_TRY(ask(d, path.p, cancel, &instances, err));
+    KAP_TRY(query_catalog(d, path.p, cancel, &instances, err));
     add_instances(instances, ret);
     json_decref(instances);
     return KAP_OK;
@@ -61,14 +61,14 @@ static bool is_wanted(const struct discovery *d, const char *name)
     return d->services.n == 0;
 }
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
     json_t *services, *tags;
     const char *name;
     enum kap_status st = KAP_OK;
-    KAP_TRY(ask(d, "services", cancel, &services, err));
+    KAP_TRY(query_catalog(d, "services", cancel, &services, err));
     json_object_foreach(services, name, tags)
     {
         if (st == KAP_OK && is_wanted(d, name))
@@ -78,7 +78,7 @@ static enum kap_status look(const void *config, const _Atomic bool *cancel, stru
     return st;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     struct discovery *d = config;
@@ -93,7 +93,7 @@ static void init(void *config)
     kap_input_tls_init(&d->tls);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct discovery *d = config;
     if (d->head.enabled && d->address.n == 0)
@@ -125,10 +125,10 @@ const struct kap_discoverer kap_discoverer_consul = { .section = { .name = "cons
                                                                    .doc = "Targets of scrapers: services that Consul "
                                                                           "knows.",
                                                                    .size = sizeof(struct discovery),
-                                                                   .init = init,
+                                                                   .init = set_defaults,
                                                                    .props = props,
-                                                                   .many = true,
+                                                                   .is_repeatable = true,
                                                                    .element_key = "id",
-                                                                   .overridable = true,
-                                                                   .check = check },
-                                                      .look = look };
+                                                                   .is_overridable = true,
+                                                                   .check = check_section },
+                                                      .find_targets = find_targets };

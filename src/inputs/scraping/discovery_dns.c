@@ -10,7 +10,7 @@
 #include <netdb.h>
 #include <resolv.h>
 
-#define ANSWER_BYTES 65535
+#define RESPONSE_BYTES 65535
 #define RETRY_S 2 /* a server that does not answer is asked again, twice in all */
 
 struct discovery {
@@ -20,7 +20,7 @@ struct discovery {
     int64_t port;
 };
 
-static int record_type(struct kap_str name) /* 0: none that is known */
+static int parse_record_type(struct kap_str name) /* 0: none that is known */
 {
     static const struct {
         const char *name;
@@ -33,12 +33,12 @@ static int record_type(struct kap_str name) /* 0: none that is known */
 }
 
 /* RFC 2782: priority, weight, port, target. */
-static void add_srv(const ns_msg *answer, const ns_rr *record, struct kap_found *ret)
+static void add_srv(const ns_msg *response, const ns_rr *record, struct kap_found *ret)
 {
     char host[NS_MAXDNAME];
     const unsigned char *data = ns_rr_rdata(*record);
     if (ns_rr_rdlen(*record) < 7 ||
-        dn_expand(ns_msg_base(*answer), ns_msg_end(*answer), data + 6, host, sizeof host) < 0)
+        dn_expand(ns_msg_base(*response), ns_msg_end(*response), data + 6, host, sizeof host) < 0)
         return;
     kap_found_add_port(ret, kap_str(host), ns_get16(data + 4));
 }
@@ -50,41 +50,41 @@ static void add_address(const ns_rr *record, int family, size_t length, int64_t 
         kap_found_add_port(ret, kap_str(text), port);
 }
 
-static enum kap_status read_answer(const unsigned char *bytes, int n, int type, int64_t port, struct kap_found *ret,
-                                   struct kap_error *err)
+static enum kap_status parse_response(const unsigned char *bytes, int n, int type, int64_t port, struct kap_found *ret,
+                                      struct kap_error *err)
 {
-    ns_msg answer;
+    ns_msg response;
     ns_rr record;
-    if (ns_initparse(bytes, n, &answer) < 0)
+    if (ns_initparse(bytes, n, &response) < 0)
         return kap_fail(err, KAP_EINVAL, "the response is damaged");
-    for (int i = 0; i < ns_msg_count(answer, ns_s_an); i++) {
-        if (ns_parserr(&answer, ns_s_an, i, &record) < 0)
+    for (int i = 0; i < ns_msg_count(response, ns_s_an); i++) {
+        if (ns_parserr(&response, ns_s_an, i, &record) < 0)
             return kap_fail(err, KAP_EINVAL, "the response is damaged");
         if ((int)ns_rr_type(record) != type)
             continue; /* a CNAME on the way */
         if (type == ns_t_srv)
-            add_srv(&answer, &record, ret);
+            add_srv(&response, &record, ret);
         else
             add_address(&record, type == ns_t_a ? AF_INET : AF_INET6, type == ns_t_a ? 4 : 16, port, ret);
     }
     return KAP_OK;
 }
 
-static enum kap_status ask(struct __res_state *resolver, const char *name, int type, int64_t port,
-                           struct kap_found *ret, struct kap_error *err)
+static enum kap_status resolve_name(struct __res_state *resolver, const char *name, int type, int64_t port,
+                                    struct kap_found *ret, struct kap_error *err)
 {
-    KAP_AUTO_FREE unsigned char *answer = kap_alloc(ANSWER_BYTES);
-    const int n = res_nsearch(resolver, name, ns_c_in, type, answer, ANSWER_BYTES);
+    KAP_AUTO_FREE unsigned char *response = kap_alloc(RESPONSE_BYTES);
+    const int n = res_nsearch(resolver, name, ns_c_in, type, response, RESPONSE_BYTES);
     if (n < 0 && (resolver->res_h_errno == HOST_NOT_FOUND || resolver->res_h_errno == NO_DATA))
         return KAP_OK; /* there are none */
     if (n < 0)
         return kap_fail(err, KAP_EIO, "cannot resolve %s: %s", name, hstrerror(resolver->res_h_errno));
-    return read_answer(answer, KAP_MIN(n, ANSWER_BYTES), type, port, ret, err);
+    return parse_response(response, KAP_MIN(n, RESPONSE_BYTES), type, port, ret, err);
 }
 
 /* Each name by itself: one that cannot be asked for keeps what it had. */
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
     struct __res_state resolver = { 0 };
@@ -95,27 +95,28 @@ static enum kap_status look(const void *config, const _Atomic bool *cancel, stru
     resolver.retry = 2;
     for (size_t i = 0; i < d->record_names.n && !atomic_load(cancel); i++) {
         ret->source = d->record_names.v[i];
-        const enum kap_status asked = ask(&resolver, ret->source.p, record_type(d->type), d->port, ret, err);
-        if (asked == KAP_OK)
+        const enum kap_status resolved = resolve_name(&resolver, ret->source.p, parse_record_type(d->type), d->port,
+                                                      ret, err);
+        if (resolved == KAP_OK)
             continue;
-        kap_found_keep(ret);
-        st = asked;
+        kap_found_keep_previous(ret);
+        st = resolved;
     }
-    ret->in_part = true;
+    ret->is_usable_on_error = true;
     res_nclose(&resolver);
     return st;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct discovery *)config = (struct discovery){ .head = { .id = KAP_STR(""), .refresh_ns = 30 * KAP_S },
                                                       .type = KAP_STR("SRV") };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct discovery *d = config;
-    const int type = record_type(d->type);
+    const int type = parse_record_type(d->type);
     if (!d->head.enabled)
         return KAP_OK;
     KAP_TRY(kap_discovery_check_id("dns discovery", &d->head, err));
@@ -139,10 +140,10 @@ static const struct kap_prop props[] = {
 const struct kap_discoverer kap_discoverer_dns = { .section = { .name = "dns",
                                                                 .doc = "Targets of scrapers, from DNS records.",
                                                                 .size = sizeof(struct discovery),
-                                                                .init = init,
+                                                                .init = set_defaults,
                                                                 .props = props,
-                                                                .many = true,
+                                                                .is_repeatable = true,
                                                                 .element_key = "id",
-                                                                .overridable = true,
-                                                                .check = check },
-                                                   .look = look };
+                                                                .is_overridable = true,
+                                                                .check = check_section },
+                                                   .find_targets = find_targets };

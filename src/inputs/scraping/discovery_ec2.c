@@ -6,46 +6,47 @@
 #include "base/mem.h"
 #include "base/percent.h"
 
-struct look {
+struct lookup {
     const struct kap_aws *config;
     struct kap_found *found;
 };
 
 static void add_instance(void *ctx, struct kap_str address)
 {
-    const struct look *l = ctx;
+    const struct lookup *l = ctx;
     kap_found_add_port(l->found, address, l->config->port);
 }
 
-static void keep_token(void *ctx, struct kap_str token)
+static void store_page_token(void *ctx, struct kap_str token)
 {
     kap_buf_add(ctx, token);
 }
 
 /* Long lists have several pages, each with a token for the next one. */
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
-    struct look l = { config, ret };
+    struct lookup l = { config, ret };
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     do {
-        KAP_AUTO_BUF struct kap_buf ask = { 0 }, answer = { 0 };
-        kap_buf_adds(&ask, "Action=DescribeInstances");
+        KAP_AUTO_BUF struct kap_buf query = { 0 }, response = { 0 };
+        kap_buf_adds(&query, "Action=DescribeInstances");
         if (token.n) {
-            kap_buf_adds(&ask, "&NextToken=");
-            kap_url_escape(&ask, kap_buf_str(&token));
+            kap_buf_adds(&query, "&NextToken=");
+            kap_url_escape(&query, kap_buf_str(&token));
         }
-        KAP_TRY(kap_aws_call(config, &kap_aws_ec2, kap_buf_str(&ask), cancel, &answer, err));
+        KAP_TRY(kap_aws_call(config, &kap_aws_ec2, kap_buf_str(&query), cancel, &response, err));
         kap_buf_reset(&token);
-        const struct kap_str xml = kap_buf_str(&answer);
-        KAP_TRY(kap_aws_read(xml, "DescribeInstancesResponse/reservationSet/item/instancesSet/item/privateIpAddress",
-                             add_instance, &l, err));
-        KAP_TRY(kap_aws_read(xml, "DescribeInstancesResponse/nextToken", keep_token, &token, err));
+        const struct kap_str xml = kap_buf_str(&response);
+        KAP_TRY(kap_aws_find_elements(
+            xml, "DescribeInstancesResponse/reservationSet/item/instancesSet/item/privateIpAddress", add_instance, &l,
+            err));
+        KAP_TRY(kap_aws_find_elements(xml, "DescribeInstancesResponse/nextToken", store_page_token, &token, err));
     } while (token.n && !atomic_load(cancel));
     return KAP_OK;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     *(struct kap_aws *)config = (struct kap_aws){ .head = { .id = none, .refresh_ns = KAP_MINUTE },
@@ -56,7 +57,7 @@ static void init(void *config)
                                                   .port = 80 };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_aws *a = config;
     KAP_TRY(kap_discovery_check_id("ec2 discovery", &a->head, err));
@@ -86,10 +87,10 @@ const struct kap_discoverer kap_discoverer_ec2 = { .section = { .name = "ec2",
                                                                 .doc = "Targets of scrapers: instances of EC2. Also "
                                                                        "what ec2Autoscale uses.",
                                                                 .size = sizeof(struct kap_aws),
-                                                                .init = init,
+                                                                .init = set_defaults,
                                                                 .props = props,
-                                                                .many = true,
+                                                                .is_repeatable = true,
                                                                 .element_key = "id",
-                                                                .overridable = true,
-                                                                .check = check },
-                                                   .look = look };
+                                                                .is_overridable = true,
+                                                                .check = check_section },
+                                                   .find_targets = find_targets };

@@ -63,7 +63,7 @@ static enum kap_status add_file(struct kap_found *ret, const char *path, struct 
 }
 
 /* *fn for each file that there is. */
-static void each_file(const struct discovery *d, void (*fn)(void *ctx, const char *path), void *ctx)
+static void for_each_file(const struct discovery *d, void (*fn)(void *ctx, const char *path), void *ctx)
 {
     for (size_t i = 0; i < d->files.n; i++) {
         glob_t found;
@@ -74,34 +74,34 @@ static void each_file(const struct discovery *d, void (*fn)(void *ctx, const cha
     }
 }
 
-struct looking {
+struct lookup {
     struct kap_found *found;
     struct kap_error *err;
     enum kap_status status;
 };
 
-static void look_at(void *ctx, const char *path)
+static void add_file_or_previous(void *ctx, const char *path)
 {
-    struct looking *l = ctx;
+    struct lookup *l = ctx;
     l->found->source = kap_str(path);
     const enum kap_status st = add_file(l->found, path, l->err);
     if (st == KAP_OK)
         return;
-    kap_found_keep(l->found);
+    kap_found_keep_previous(l->found);
     l->status = st;
 }
 
 /* One bad file takes nothing from the others, and what it had before stays. */
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
-    struct looking l = { ret, err, KAP_OK };
-    each_file(config, look_at, &l);
-    ret->in_part = true;
+    struct lookup l = { ret, err, KAP_OK };
+    for_each_file(config, add_file_or_previous, &l);
+    ret->is_usable_on_error = true;
     return l.status;
 }
 
-static void add_state(void *ctx, const char *path)
+static void hash_file_status(void *ctx, const char *path)
 {
     struct stat st = { 0 };
     (void)stat(path, &st);
@@ -110,19 +110,19 @@ static void add_state(void *ctx, const char *path)
     kap_hash_add(ctx, kap_strn((const char *)facts, sizeof facts));
 }
 
-static uint64_t state(const void *config)
+static uint64_t get_fingerprint(const void *config)
 {
     struct kap_hash *h = kap_hash_new();
-    each_file(config, add_state, h);
+    for_each_file(config, hash_file_status, h);
     return kap_hash_end(h);
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct discovery *)config = (struct discovery){ .head = { .id = KAP_STR(""), .refresh_ns = 5 * KAP_MINUTE } };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_discovery_check_id("file-discovery", config, err);
 }
@@ -138,11 +138,11 @@ const struct kap_discoverer kap_discoverer_file = { .section = { .name = "file-d
                                                                  .doc = "Targets of scrapers, from files as Prometheus "
                                                                         "has them.",
                                                                  .size = sizeof(struct discovery),
-                                                                 .init = init,
+                                                                 .init = set_defaults,
                                                                  .props = props,
-                                                                 .many = true,
+                                                                 .is_repeatable = true,
                                                                  .element_key = "id",
-                                                                 .overridable = true,
-                                                                 .check = check },
-                                                    .look = look,
-                                                    .state = state };
+                                                                 .is_overridable = true,
+                                                                 .check = check_section },
+                                                    .find_targets = find_targets,
+                                                    .get_fingerprint = get_fingerprint };

@@ -15,7 +15,7 @@ struct discovery {
     int64_t port;
 };
 
-static char *address_of(const struct discovery *d, struct kap_str page)
+static char *make_list_url(const struct discovery *d, struct kap_str page)
 {
     const char *given = getenv("CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE");
     struct kap_buf url = { 0 };
@@ -28,11 +28,11 @@ static char *address_of(const struct discovery *d, struct kap_str page)
     return kap_buf_take(&url);
 }
 
-static void add_instances(const struct discovery *d, const json_t *answer, struct kap_found *ret)
+static void add_instances(const struct discovery *d, const json_t *response, struct kap_found *ret)
 {
     size_t i;
     json_t *instance;
-    json_array_foreach(json_object_get(answer, "items"), i, instance)
+    json_array_foreach(json_object_get(response, "items"), i, instance)
     {
         const json_t *first = json_array_get(json_object_get(instance, "networkInterfaces"), 0);
         const char *address = json_string_value(json_object_get(first, "networkIP"));
@@ -41,34 +41,34 @@ static void add_instances(const struct discovery *d, const json_t *answer, struc
     }
 }
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
     KAP_AUTO_BUF struct kap_buf token = { 0 }, page = { 0 };
     struct kap_input_tls tls;
     kap_input_tls_init(&tls);
     kap_buf_adds(&token, "Bearer ");
-    KAP_TRY(kap_google_token(KAP_STR("https://www.googleapis.com/auth/compute.readonly"), &kap_clock_system, cancel,
-                             &token, err));
+    KAP_TRY(kap_google_fetch_token(KAP_STR("https://www.googleapis.com/auth/compute.readonly"), &kap_clock_system,
+                                   cancel, &token, err));
     do {
         struct kap_input_request r;
-        json_t *answer;
-        KAP_AUTO_FREE char *url = address_of(d, kap_buf_str(&page));
+        json_t *response;
+        KAP_AUTO_FREE char *url = make_list_url(d, kap_buf_str(&page));
         if (!kap_input_request_begin(&r, url, &tls))
             return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-        kap_input_request_header(&r, "Authorization", kap_buf_str(&token));
-        KAP_TRY(kap_input_request_json(&r, 30 * KAP_S, cancel, &answer, err));
-        add_instances(d, answer, ret);
+        kap_input_request_add_header(&r, "Authorization", kap_buf_str(&token));
+        KAP_TRY(kap_input_request_send_json(&r, 30 * KAP_S, cancel, &response, err));
+        add_instances(d, response, ret);
         kap_buf_reset(&page);
-        const char *next = json_string_value(json_object_get(answer, "nextPageToken"));
+        const char *next = json_string_value(json_object_get(response, "nextPageToken"));
         kap_buf_adds(&page, next ? next : "");
-        json_decref(answer);
+        json_decref(response);
     } while (page.n && !atomic_load(cancel));
     return KAP_OK;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     *(struct discovery *)config = (struct discovery){ .head = { .id = none, .refresh_ns = KAP_MINUTE },
@@ -79,7 +79,7 @@ static void init(void *config)
                                                       .port = 80 };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_discovery_check_id("gce discovery", config, err);
 }
@@ -100,10 +100,10 @@ const struct kap_discoverer kap_discoverer_gce = { .section = { .name = "gce",
                                                                 .doc = "Targets of scrapers: instances of Google "
                                                                        "Compute Engine.",
                                                                 .size = sizeof(struct discovery),
-                                                                .init = init,
+                                                                .init = set_defaults,
                                                                 .props = props,
-                                                                .many = true,
+                                                                .is_repeatable = true,
                                                                 .element_key = "id",
-                                                                .overridable = true,
-                                                                .check = check },
-                                                   .look = look };
+                                                                .is_overridable = true,
+                                                                .check = check_section },
+                                                   .find_targets = find_targets };

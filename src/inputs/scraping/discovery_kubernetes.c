@@ -13,7 +13,7 @@
 
 /* ---- objects ---- */
 
-static const json_t *at(const json_t *object, const char *outer, const char *inner)
+static const json_t *get_nested(const json_t *object, const char *outer, const char *inner)
 {
     return json_object_get(json_object_get(object, outer), inner);
 }
@@ -22,9 +22,9 @@ static const json_t *at(const json_t *object, const char *outer, const char *inn
 static void add_node(const json_t *node, struct kap_found *ret)
 {
     static const char *const kinds[] = { "InternalIP", "ExternalIP", "LegacyHostIP", "Hostname" };
-    const json_t *addresses = at(node, "status", "addresses");
+    const json_t *addresses = get_nested(node, "status", "addresses");
     const int64_t port = json_integer_value(
-        json_object_get(json_object_get(at(node, "status", "daemonEndpoints"), "kubeletEndpoint"), "Port"));
+        json_object_get(json_object_get(get_nested(node, "status", "daemonEndpoints"), "kubeletEndpoint"), "Port"));
     for (size_t i = 0; i < KAP_COUNT(kinds); i++)
         for (size_t k = 0; k < json_array_size(addresses); k++) {
             const json_t *address = json_array_get(addresses, k);
@@ -41,7 +41,7 @@ static void add_pod(const json_t *pod, struct kap_found *ret)
     const struct kap_str ip = kap_json_get_str(json_object_get(pod, "status"), "podIP");
     size_t i, k, before = ret->n;
     json_t *container, *port;
-    json_array_foreach(at(pod, "spec", "containers"), i, container)
+    json_array_foreach(get_nested(pod, "spec", "containers"), i, container)
     {
         json_array_foreach(json_object_get(container, "ports"), k, port)
             kap_found_add_port(ret, ip, json_integer_value(json_object_get(port, "containerPort")));
@@ -52,12 +52,12 @@ static void add_pod(const json_t *pod, struct kap_found *ret)
 
 static void add_service(const json_t *service, struct kap_found *ret)
 {
-    const json_t *about = json_object_get(service, "metadata");
-    KAP_AUTO_FREE char *host = kap_asprintf("%.*s.%.*s.svc", KAP_STR_ARG(kap_json_get_str(about, "name")),
-                                            KAP_STR_ARG(kap_json_get_str(about, "namespace")));
+    const json_t *metadata = json_object_get(service, "metadata");
+    KAP_AUTO_FREE char *host = kap_asprintf("%.*s.%.*s.svc", KAP_STR_ARG(kap_json_get_str(metadata, "name")),
+                                            KAP_STR_ARG(kap_json_get_str(metadata, "namespace")));
     size_t i;
     json_t *port;
-    json_array_foreach(at(service, "spec", "ports"), i, port)
+    json_array_foreach(get_nested(service, "spec", "ports"), i, port)
         kap_found_add_port(ret, kap_str(host), json_integer_value(json_object_get(port, "port")));
 }
 
@@ -98,7 +98,7 @@ static void add_slice(const json_t *slice, struct kap_found *ret)
 
 static const struct resource {
     const char *name, *path;
-    bool in_namespace;
+    bool is_namespaced;
     void (*add)(const json_t *item, struct kap_found *ret);
 } resources[] = {
     { "node", "nodes", false, add_node },
@@ -126,15 +126,15 @@ struct listing {
     const struct kap_kubernetes *k;
     const _Atomic bool *cancel;
     const char *api, *resource;
-    bool in_namespace;
+    bool is_namespaced;
     void (*add)(const json_t *item, struct kap_found *ret);
     const struct kap_map *pod_ips; /* only pods with these addresses are added; NULL: all items */
 };
 
-static void page_path(const struct listing *l, struct kap_str token, struct kap_buf *path)
+static void write_page_path(const struct listing *l, struct kap_str token, struct kap_buf *path)
 {
     kap_buf_adds(path, l->api);
-    if (l->in_namespace && l->k->namespace.n)
+    if (l->is_namespaced && l->k->namespace.n)
         kap_buf_addf(path, "namespaces/%.*s/", KAP_STR_ARG(l->k->namespace));
     kap_buf_addf(path, "%s?limit=%d%s", l->resource, PAGE_ITEMS, token.n ? "&continue=" : "");
     kap_url_escape(path, token);
@@ -147,7 +147,7 @@ static enum kap_status read_page(const struct listing *l, struct kap_buf *token,
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     json_t *page = NULL, *item;
     size_t i;
-    page_path(l, kap_buf_str(token), &path);
+    write_page_path(l, kap_buf_str(token), &path);
     KAP_TRY(kap_kubernetes_call(l->k, path.p, KAP_STR(""), l->cancel, &page, err));
     json_array_foreach(json_object_get(page, "items"), i, item)
     {
@@ -172,7 +172,7 @@ static enum kap_status read_pages(const struct listing *l, struct kap_found *ret
 }
 
 /* Adds the whole list or nothing. The token of a page expires when etcd compacts its revision; then the list begins anew. */
-static enum kap_status list(const struct listing *l, struct kap_found *ret, struct kap_error *err)
+static enum kap_status list_objects(const struct listing *l, struct kap_found *ret, struct kap_error *err)
 {
     const size_t before = ret->n;
     enum kap_status st = KAP_ETIMEOUT;
@@ -192,21 +192,21 @@ static void add_other_ports(const struct kap_kubernetes *k, const _Atomic bool *
     struct kap_map *ips = kap_map_new();
     for (size_t i = 0; i < ret->n; i++)
         kap_map_put(ips, kap_address_split(ret->v[i].address).name, ret);
-    (void)list(&(struct listing){ k, cancel, "/api/v1/", "pods", true, add_pod, ips }, ret, NULL);
+    (void)list_objects(&(struct listing){ k, cancel, "/api/v1/", "pods", true, add_pod, ips }, ret, NULL);
     kap_map_free(ips);
 }
 
-static int by_address(const void *a, const void *b)
+static int compare_addresses(const void *a, const void *b)
 {
     return kap_str_cmp(((const struct kap_found_target *)a)->address, ((const struct kap_found_target *)b)->address);
 }
 
 /* One target for each address and port, whatever names it. */
-static void leave_out_doubles(struct kap_found *ret)
+static void remove_duplicates(struct kap_found *ret)
 {
     size_t n = 0;
     if (ret->n > 1)
-        qsort(ret->v, ret->n, sizeof *ret->v, by_address);
+        qsort(ret->v, ret->n, sizeof *ret->v, compare_addresses);
     for (size_t i = 0; i < ret->n; i++)
         if (n == 0 || !kap_str_eq(ret->v[n - 1].address, ret->v[i].address))
             ret->v[n++] = ret->v[i];
@@ -214,31 +214,31 @@ static void leave_out_doubles(struct kap_found *ret)
 }
 
 /* Slices of endpoints since Kubernetes 1.21; the older Endpoints are cut at 1000 addresses. */
-static enum kap_status look_at_endpoints(const struct kap_kubernetes *k, const _Atomic bool *cancel,
-                                         struct kap_found *ret, struct kap_error *err)
+static enum kap_status find_endpoints(const struct kap_kubernetes *k, const _Atomic bool *cancel, struct kap_found *ret,
+                                      struct kap_error *err)
 {
     const struct listing slices = { k, cancel, "/apis/discovery.k8s.io/v1/", "endpointslices", true, add_slice };
-    if (list(&slices, ret, err) != KAP_OK)
-        KAP_TRY(list(&(struct listing){ k, cancel, "/api/v1/", "endpoints", true, add_endpoints }, ret, err));
+    if (list_objects(&slices, ret, err) != KAP_OK)
+        KAP_TRY(list_objects(&(struct listing){ k, cancel, "/api/v1/", "endpoints", true, add_endpoints }, ret, err));
     add_other_ports(k, cancel, ret);
-    leave_out_doubles(ret);
+    remove_duplicates(ret);
     return KAP_OK;
 }
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct kap_kubernetes *k = config;
     const struct resource *resource = find_resource(k->resource);
     if (resource->add == add_endpoints)
-        return look_at_endpoints(k, cancel, ret, err);
-    return list(&(struct listing){ k, cancel, "/api/v1/", resource->path, resource->in_namespace, resource->add }, ret,
-                err);
+        return find_endpoints(k, cancel, ret, err);
+    return list_objects(
+        &(struct listing){ k, cancel, "/api/v1/", resource->path, resource->is_namespaced, resource->add }, ret, err);
 }
 
 /* ---- the section ---- */
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     *(struct kap_kubernetes *)config = (struct kap_kubernetes){ .head = { .id = none, .refresh_ns = 30 * KAP_S },
@@ -248,7 +248,7 @@ static void init(void *config)
                                                                 .resource = none };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct kap_kubernetes *d = config;
     if (!d->head.enabled)
@@ -285,10 +285,10 @@ const struct kap_discoverer kap_discoverer_kubernetes = { .section = { .name = "
                                                                        .doc = "Targets of scrapers in a Kubernetes "
                                                                               "cluster.",
                                                                        .size = sizeof(struct kap_kubernetes),
-                                                                       .init = init,
+                                                                       .init = set_defaults,
                                                                        .props = props,
-                                                                       .many = true,
+                                                                       .is_repeatable = true,
                                                                        .element_key = "id",
-                                                                       .overridable = true,
-                                                                       .check = check },
-                                                          .look = look };
+                                                                       .is_overridable = true,
+                                                                       .check = check_section },
+                                                          .find_targets = find_targets };

@@ -13,16 +13,16 @@ struct discovery {
     struct kap_input_tls tls;
 };
 
-static enum kap_status ask(const struct discovery *d, struct kap_str server, const _Atomic bool *cancel, json_t **ret,
-                           struct kap_error *err)
+static enum kap_status fetch_apps(const struct discovery *d, struct kap_str server, const _Atomic bool *cancel,
+                                  json_t **ret, struct kap_error *err)
 {
     struct kap_input_request r;
     KAP_AUTO_FREE char *url = kap_asprintf("%.*s/v2/apps/?embed=apps.tasks", KAP_STR_ARG(server));
     KAP_AUTO_FREE char *token = kap_asprintf("token=%.*s", KAP_STR_ARG(d->bearer_token)); /* as DC/OS wants it */
     if (!kap_input_request_begin(&r, url, &d->tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    kap_input_request_header(&r, "Authorization", d->bearer_token.n ? kap_str(token) : KAP_STR(""));
-    return kap_input_request_json(&r, d->timeout_ns, cancel, ret, err);
+    kap_input_request_add_header(&r, "Authorization", d->bearer_token.n ? kap_str(token) : KAP_STR(""));
+    return kap_input_request_send_json(&r, d->timeout_ns, cancel, ret, err);
 }
 
 static void add_tasks(const json_t *app, struct kap_found *ret)
@@ -38,23 +38,23 @@ static void add_tasks(const json_t *app, struct kap_found *ret)
 }
 
 /* The first server that answers has the complete list. */
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
-    json_t *answer = NULL, *app;
+    json_t *response = NULL, *app;
     size_t k;
     enum kap_status st = KAP_ENOTFOUND;
     for (size_t i = 0; st != KAP_OK && i < d->servers.n && !atomic_load(cancel); i++)
-        st = ask(d, d->servers.v[i], cancel, &answer, err);
+        st = fetch_apps(d, d->servers.v[i], cancel, &response, err);
     if (st != KAP_OK)
         return st;
-    json_array_foreach(json_object_get(answer, "apps"), k, app) add_tasks(app, ret);
-    json_decref(answer);
+    json_array_foreach(json_object_get(response, "apps"), k, app) add_tasks(app, ret);
+    json_decref(response);
     return KAP_OK;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     struct discovery *d = config;
     *d = (struct discovery){ .head = { .id = KAP_STR(""), .refresh_ns = 30 * KAP_S },
@@ -63,7 +63,7 @@ static void init(void *config)
     kap_input_tls_init(&d->tls);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct discovery *d = config;
     if (d->head.enabled && d->servers.n == 0)
@@ -89,10 +89,10 @@ const struct kap_discoverer kap_discoverer_marathon = { .section = { .name = "ma
                                                                      .doc = "Targets of scrapers: tasks that Marathon "
                                                                             "runs.",
                                                                      .size = sizeof(struct discovery),
-                                                                     .init = init,
+                                                                     .init = set_defaults,
                                                                      .props = props,
-                                                                     .many = true,
+                                                                     .is_repeatable = true,
                                                                      .element_key = "id",
-                                                                     .overridable = true,
-                                                                     .check = check },
-                                                        .look = look };
+                                                                     .is_overridable = true,
+                                                                     .check = check_section },
+                                                        .find_targets = find_targets };

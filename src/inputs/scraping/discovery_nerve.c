@@ -1,20 +1,20 @@
 /* [[nerve]]: members that are registered in a ZooKeeper as Nerve does it (https://github.com/airbnb/nerve). */
 #include "inputs/scraping/zookeeper.h"
 
-static void add(const json_t *member, struct kap_found *ret)
+static void add_registration(const json_t *registration, struct kap_found *ret)
 {
-    const char *host = json_string_value(json_object_get(member, "host"));
+    const char *host = json_string_value(json_object_get(registration, "host"));
     if (host)
-        kap_found_add_port(ret, kap_str(host), json_integer_value(json_object_get(member, "port")));
+        kap_found_add_port(ret, kap_str(host), json_integer_value(json_object_get(registration, "port")));
 }
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
-    return kap_zookeeper_look(config, cancel, add, ret, err);
+    return kap_zookeeper_find_targets(config, cancel, add_registration, ret, err);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_zookeeper_check(config, "nerve discovery", err);
 }
@@ -25,9 +25,9 @@ const struct kap_discoverer kap_discoverer_nerve = {
                  .size = sizeof(struct kap_zookeeper),
                  .init = kap_zookeeper_init,
                  .props = kap_zookeeper_props,
-                 .many = true,
+                 .is_repeatable = true,
                  .element_key = "id",
-                 .overridable = true,
-                 .check = check },
-    .look = look
+                 .is_overridable = true,
+                 .check = check_section },
+    .find_targets = find_targets
 };

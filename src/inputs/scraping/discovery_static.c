@@ -9,8 +9,8 @@ struct discovery {
     struct kap_config_pairs labels;
 };
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
     struct kap_reading_tag *labels = KAP_ARRAY(struct kap_reading_tag, d->labels.n + 1);
@@ -22,12 +22,12 @@ static enum kap_status look(const void *config, const _Atomic bool *cancel, stru
     return KAP_OK;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     *(struct discovery *)config = (struct discovery){ .head.id = KAP_STR("") };
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_discovery_check_id("static-discovery", config, err);
 }
@@ -51,10 +51,10 @@ static const struct kap_prop props[] = {
 const struct kap_discoverer kap_discoverer_static = { .section = { .name = "static-discovery",
                                                                    .doc = "Targets of scrapers, by address.",
                                                                    .size = sizeof(struct discovery),
-                                                                   .init = init,
+                                                                   .init = set_defaults,
                                                                    .props = props,
-                                                                   .many = true,
+                                                                   .is_repeatable = true,
                                                                    .element_key = "id",
-                                                                   .overridable = true,
-                                                                   .check = check },
-                                                      .look = look };
+                                                                   .is_overridable = true,
+                                                                   .check = check_section },
+                                                      .find_targets = find_targets };

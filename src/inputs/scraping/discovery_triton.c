@@ -13,30 +13,30 @@ struct discovery {
     struct kap_input_tls tls;
 };
 
-static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
-                            struct kap_error *err)
+static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                                    struct kap_error *err)
 {
     const struct discovery *d = config;
     struct kap_input_request r;
-    json_t *answer, *container;
+    json_t *response, *container;
     size_t i;
     KAP_AUTO_FREE char *url = kap_asprintf("https://%.*s:%lld/v%lld/discover", KAP_STR_ARG(d->endpoint),
                                            (long long)d->port, (long long)d->version);
     if (!kap_input_request_begin(&r, url, &d->tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
-    KAP_TRY(kap_input_request_json(&r, 10 * KAP_S, cancel, &answer, err));
-    json_array_foreach(json_object_get(answer, "containers"), i, container)
+    KAP_TRY(kap_input_request_send_json(&r, 10 * KAP_S, cancel, &response, err));
+    json_array_foreach(json_object_get(response, "containers"), i, container)
     {
         const char *id = json_string_value(json_object_get(container, "vm_uuid"));
         KAP_AUTO_FREE char *host = kap_asprintf("%s.%.*s", id ? id : "", KAP_STR_ARG(d->dns_suffix));
         if (id)
             kap_found_add_port(ret, kap_str(host), d->port);
     }
-    json_decref(answer);
+    json_decref(response);
     return KAP_OK;
 }
 
-static void init(void *config)
+static void set_defaults(void *config)
 {
     const struct kap_str none = KAP_STR("");
     struct discovery *d = config;
@@ -49,7 +49,7 @@ static void init(void *config)
     kap_input_tls_init(&d->tls);
 }
 
-static enum kap_status check(const void *config, struct kap_error *err)
+static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     return kap_discovery_check_id("triton discovery", config, err);
 }
@@ -70,10 +70,10 @@ static const struct kap_prop props[] = {
 const struct kap_discoverer kap_discoverer_triton = { .section = { .name = "triton",
                                                                    .doc = "Targets of scrapers: containers of Triton.",
                                                                    .size = sizeof(struct discovery),
-                                                                   .init = init,
+                                                                   .init = set_defaults,
                                                                    .props = props,
-                                                                   .many = true,
+                                                                   .is_repeatable = true,
                                                                    .element_key = "id",
-                                                                   .overridable = true,
-                                                                   .check = check },
-                                                      .look = look };
+                                                                   .is_overridable = true,
+                                                                   .check = check_section },
+                                                      .find_targets = find_targets };

@@ -12,9 +12,9 @@
 #include <stdio.h>
 
 #define TOKEN_URL "https://oauth2.googleapis.com/token"
-#define WAIT (10 * KAP_S)
+#define REQUEST_TIMEOUT_NS (10 * KAP_S)
 
-struct fetch {
+struct token_request {
     struct kap_str scope;
     const struct kap_clock *clock;
     const _Atomic bool *cancel;
@@ -22,31 +22,31 @@ struct fetch {
 };
 
 /* `form` "": a plain question. The answer names the token. */
-static enum kap_status fetch(const struct fetch *f, const char *url, const char *header, struct kap_str form,
-                             struct kap_error *err)
+static enum kap_status request_token(const struct token_request *f, const char *url, const char *header,
+                                     struct kap_str form, struct kap_error *err)
 {
     struct kap_input_request r;
     struct kap_input_tls tls;
-    json_t *answer;
+    json_t *response;
     kap_input_tls_init(&tls);
     if (!kap_input_request_begin(&r, url, &tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     if (header)
-        kap_input_request_header(&r, header, KAP_STR("Google"));
+        kap_input_request_add_header(&r, header, KAP_STR("Google"));
     if (form.n)
-        kap_input_request_body(&r, "POST", form);
-    KAP_TRY(kap_input_request_json(&r, WAIT, f->cancel, &answer, err));
-    const struct kap_str token = kap_json_get_str(answer, "access_token");
+        kap_input_request_set_body(&r, "POST", form);
+    KAP_TRY(kap_input_request_send_json(&r, REQUEST_TIMEOUT_NS, f->cancel, &response, err));
+    const struct kap_str token = kap_json_get_str(response, "access_token");
     kap_buf_add(f->ret, token);
     const bool ok = token.n != 0;
-    json_decref(answer);
+    json_decref(response);
     return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response has no access_token");
 }
 
 /* ---- key files ---- */
 
 /* RS256, RFC 7518 */
-static enum kap_status sign(struct kap_buf *token, struct kap_str private_key, struct kap_error *err)
+static enum kap_status sign_jwt(struct kap_buf *token, struct kap_str private_key, struct kap_error *err)
 {
     if (private_key.n == 0)
         return kap_fail(err, KAP_EINVAL, "it has no private_key");
@@ -68,7 +68,8 @@ static enum kap_status sign(struct kap_buf *token, struct kap_str private_key, s
 }
 
 /* https://developers.google.com/identity/protocols/oauth2/service-account#authorizingrequests */
-static enum kap_status with_service_account(const struct fetch *f, const json_t *file, struct kap_error *err)
+static enum kap_status fetch_for_service_account(const struct token_request *f, const json_t *file,
+                                                 struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf token = { 0 }, form = { 0 };
     const struct kap_str given = kap_json_get_str(file, "token_uri"), url = given.n ? given : KAP_STR(TOKEN_URL);
@@ -84,12 +85,12 @@ static enum kap_status with_service_account(const struct fetch *f, const json_t 
     kap_base64url(&token, kap_str(text));
     free(text);
     json_decref(claims);
-    KAP_TRY(sign(&token, kap_json_get_str(file, "private_key"), err));
+    KAP_TRY(sign_jwt(&token, kap_json_get_str(file, "private_key"), err));
     kap_buf_addf(&form, "grant_type=urn%%3Aietf%%3Aparams%%3Aoauth%%3Agrant-type%%3Ajwt-bearer&assertion=%s", token.p);
-    return fetch(f, url.p, NULL, kap_buf_str(&form), err);
+    return request_token(f, url.p, NULL, kap_buf_str(&form), err);
 }
 
-static enum kap_status with_user(const struct fetch *f, const json_t *file, struct kap_error *err)
+static enum kap_status fetch_for_user(const struct token_request *f, const json_t *file, struct kap_error *err)
 {
     static const char *const names[] = { "client_id", "client_secret", "refresh_token" };
     KAP_AUTO_BUF struct kap_buf form = { 0 };
@@ -99,41 +100,41 @@ static enum kap_status with_user(const struct fetch *f, const json_t *file, stru
         kap_url_escape(&form, kap_json_get_str(file, names[i]));
     }
     const struct kap_str url = kap_json_get_str(file, "token_uri");
-    return fetch(f, url.n ? url.p : TOKEN_URL, NULL, kap_buf_str(&form), err);
+    return request_token(f, url.n ? url.p : TOKEN_URL, NULL, kap_buf_str(&form), err);
 }
 
-static enum kap_status with_file(const struct fetch *f, const char *path, struct kap_error *err)
+static enum kap_status fetch_with_file(const struct token_request *f, const char *path, struct kap_error *err)
 {
     json_error_t why;
     json_t *file = json_load_file(path, 0, &why);
     if (!file)
         return kap_fail(err, KAP_EINVAL, "%s: %s", path, why.text);
     const bool is_service = kap_str_is(kap_json_get_str(file, "type"), "service_account");
-    const enum kap_status st = (is_service ? with_service_account : with_user)(f, file, err);
+    const enum kap_status st = (is_service ? fetch_for_service_account : fetch_for_user)(f, file, err);
     json_decref(file);
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
 /* ---- */
 
-enum kap_status kap_google_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
-                                 struct kap_buf *ret, struct kap_error *err)
+enum kap_status kap_google_fetch_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
+                                       struct kap_buf *ret, struct kap_error *err)
 {
-    const struct fetch f = { scope, clock, cancel, ret };
+    const struct token_request f = { scope, clock, cancel, ret };
     const char *given = getenv("GOOGLE_APPLICATION_CREDENTIALS"), *home = getenv("HOME");
     const char *host = getenv("GCE_METADATA_HOST");
     if (given)
-        return with_file(&f, given, err);
-    KAP_AUTO_FREE char *usual = kap_asprintf("%s/.config/gcloud/application_default_credentials.json",
-                                             home ? home : "");
-    FILE *there = fopen(usual, "re");
-    if (there) {
-        (void)fclose(there);
-        return with_file(&f, usual, err);
+        return fetch_with_file(&f, given, err);
+    KAP_AUTO_FREE char *default_path = kap_asprintf("%s/.config/gcloud/application_default_credentials.json",
+                                                    home ? home : "");
+    FILE *default_file = fopen(default_path, "re");
+    if (default_file) {
+        (void)fclose(default_file);
+        return fetch_with_file(&f, default_path, err);
     }
     KAP_AUTO_FREE char *url = kap_asprintf("http://%s/computeMetadata/v1/instance/service-accounts/default/token",
                                            host ? host : "metadata.google.internal");
-    if (fetch(&f, url, "Metadata-Flavor", KAP_STR(""), err) != KAP_OK)
+    if (request_token(&f, url, "Metadata-Flavor", KAP_STR(""), err) != KAP_OK)
         return kap_wrap(err, "no credentials for Google's cloud: GOOGLE_APPLICATION_CREDENTIALS is not set, and no "
                              "instance tells");
     return KAP_OK;

@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 
 /* `scope`: what it is to allow, a URL. Added to *ret. */
-enum kap_status kap_google_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
-                                 struct kap_buf *ret, struct kap_error *err);
+enum kap_status kap_google_fetch_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
+                                       struct kap_buf *ret, struct kap_error *err);
 
 #endif

@@ -8,7 +8,7 @@
 
 enum { LABELS_MAX = 256 };
 
-struct reading {
+struct parser {
     struct kap_arena *arena;
     const struct kap_reading_tag *target;
     size_t ntarget;
@@ -17,23 +17,23 @@ struct reading {
     size_t n;
 };
 
-static bool is_name(char c)
+static bool is_name_char(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == ':';
 }
 
-static struct kap_str take_name(struct kap_str *s)
+static struct kap_str consume_name(struct kap_str *s)
 {
     *s = kap_str_trim(*s);
     size_t n = 0;
-    while (n < s->n && is_name(s->p[n]))
+    while (n < s->n && is_name_char(s->p[n]))
         n++;
     const struct kap_str name = kap_strn(s->p, n);
     *s = kap_str_trim(kap_strn(s->p + n, s->n - n));
     return name;
 }
 
-static bool take_char(struct kap_str *s, char c)
+static bool consume_char(struct kap_str *s, char c)
 {
     if (s->n == 0 || s->p[0] != c)
         return false;
@@ -42,7 +42,7 @@ static bool take_char(struct kap_str *s, char c)
 }
 
 /* In quotes, with \\, \" and \n. */
-static bool take_text(struct kap_str *s, struct kap_arena *arena, struct kap_str *ret)
+static bool consume_quoted(struct kap_str *s, struct kap_arena *arena, struct kap_str *ret)
 {
     if (s->n == 0 || s->p[0] != '"')
         return false;
@@ -60,15 +60,15 @@ static bool take_text(struct kap_str *s, struct kap_arena *arena, struct kap_str
     return true;
 }
 
-static struct kap_str label_name(struct reading *r, struct kap_str name)
+static struct kap_str make_tag_key(struct parser *r, struct kap_str name)
 {
-    bool taken = kap_str_is(name, "job");
+    bool is_reserved = kap_str_is(name, "job");
     for (size_t i = 0; i < r->ntarget; i++)
-        taken = taken || kap_str_eq(r->target[i].key, name);
-    return taken ? kap_str(kap_arena_printf(r->arena, "exported_%.*s", KAP_STR_ARG(name))) : name;
+        is_reserved = is_reserved || kap_str_eq(r->target[i].key, name);
+    return is_reserved ? kap_str(kap_arena_printf(r->arena, "exported_%.*s", KAP_STR_ARG(name))) : name;
 }
 
-static bool has_label(const struct reading *r, struct kap_str name)
+static bool has_label(const struct parser *r, struct kap_str name)
 {
     for (size_t i = 0; i < r->n; i++)
         if (kap_str_eq(r->tags[i].key, name))
@@ -76,25 +76,25 @@ static bool has_label(const struct reading *r, struct kap_str name)
     return false;
 }
 
-static enum kap_status read_labels(struct reading *r, struct kap_str *s, struct kap_error *err)
+static enum kap_status read_labels(struct parser *r, struct kap_str *s, struct kap_error *err)
 {
-    while (!take_char(s, '}')) {
-        struct kap_str value, name = take_name(s);
-        if (name.n == 0 || !take_char(s, '=') || !take_text(s, r->arena, &value))
+    while (!consume_char(s, '}')) {
+        struct kap_str value, name = consume_name(s);
+        if (name.n == 0 || !consume_char(s, '=') || !consume_quoted(s, r->arena, &value))
             return kap_fail(err, KAP_EINVAL, "a label is not NAME=\"VALUE\"");
         if (r->n == LABELS_MAX)
             return kap_fail(err, KAP_ELIMIT, "more than %d labels", LABELS_MAX);
-        name = label_name(r, name);
+        name = make_tag_key(r, name);
         if (has_label(r, name))
             return kap_fail(err, KAP_EINVAL, "label %.*s is given twice", KAP_STR_ARG(name));
         r->tags[r->n++] = (struct kap_reading_tag){ name, value };
-        if (!take_char(s, ',') && (s->n == 0 || s->p[0] != '}'))
+        if (!consume_char(s, ',') && (s->n == 0 || s->p[0] != '}'))
             return kap_fail(err, KAP_EINVAL, "labels do not end with }");
     }
     return KAP_OK;
 }
 
-static struct kap_str take_word(struct kap_str *s)
+static struct kap_str consume_word(struct kap_str *s)
 {
     size_t n = 0;
     while (n < s->n && s->p[n] != ' ' && s->p[n] != '\t')
@@ -124,7 +124,7 @@ static bool read_seconds(struct kap_str s, int64_t *ret_ns)
     return true;
 }
 
-static bool read_time(const struct reading *r, struct kap_str s, int64_t *ret_ns)
+static bool read_time(const struct parser *r, struct kap_str s, int64_t *ret_ns)
 {
     int64_t n;
     return kap_str_to_i64(s, &n) ? !__builtin_mul_overflow(n, r->unit_ns, ret_ns) : read_seconds(s, ret_ns);
@@ -136,20 +136,21 @@ static bool is_openmetrics(struct kap_str text)
     return kap_str_has_suffix(kap_str_trim(text), KAP_STR("# EOF"));
 }
 
-static enum kap_status read_line(struct reading *r, struct kap_str line, int64_t now_ns, struct kap_buf *out,
+static enum kap_status read_line(struct parser *r, struct kap_str line, int64_t now_ns, struct kap_buf *out,
                                  struct kap_error *err)
 {
-    struct kap_reading point = { .name = take_name(&line), .field = KAP_STR("value"), .time_ns = now_ns };
+    struct kap_reading point = { .name = consume_name(&line), .field = KAP_STR("value"), .time_ns = now_ns };
     if (point.name.n == 0)
         return kap_fail(err, KAP_EINVAL, "a line does not begin with a name");
     r->n = 0;
     r->tags[r->n++] = (struct kap_reading_tag){ KAP_STR("__name__"), point.name };
     for (size_t i = 0; i < r->ntarget && r->n < LABELS_MAX; i++)
         r->tags[r->n++] = r->target[i];
-    if (take_char(&line, '{'))
+    if (consume_char(&line, '{'))
         KAP_TRY(read_labels(r, &line, err));
-    const struct kap_str value = take_word(&line);
-    const struct kap_str time = line.n && *line.p == '#' ? KAP_STR("") : take_word(&line); /* an exemplar may follow */
+    const struct kap_str value = consume_word(&line);
+    const struct kap_str time = line.n && *line.p == '#' ? KAP_STR("")
+                                                         : consume_word(&line); /* an exemplar may follow */
     if (!kap_str_to_f64(value, &point.value))
         return kap_fail(err, KAP_EINVAL, "the value of %.*s is no number", KAP_STR_ARG(point.name));
     if (time.n && !read_time(r, time, &point.time_ns))
@@ -161,11 +162,11 @@ static enum kap_status read_line(struct reading *r, struct kap_str line, int64_t
     return KAP_OK;
 }
 
-void kap_prometheus_read(struct kap_str text, const struct kap_reading_tag *target, size_t ntarget, int64_t now_ns,
-                         struct kap_taken *ret)
+void kap_prometheus_parse_metrics(struct kap_str text, const struct kap_reading_tag *target, size_t ntarget,
+                                  int64_t now_ns, struct kap_parsed_input *ret)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct reading r = {
+    struct parser r = {
         .arena = arena, .target = target, .ntarget = ntarget, .unit_ns = is_openmetrics(text) ? KAP_S : KAP_MS
     };
     while (text.n) {
@@ -173,8 +174,9 @@ void kap_prometheus_read(struct kap_str text, const struct kap_reading_tag *targ
         const char *end = memchr(text.p, '\n', text.n);
         const size_t n = end ? (size_t)(end - text.p) : text.n;
         const struct kap_str line = kap_str_trim(kap_strn(text.p, n));
-        if (line.n && line.p[0] != '#' && read_line(&r, line, now_ns, &ret->lines, &err) != KAP_OK && ret->wrong++ == 0)
-            ret->why = err;
+        if (line.n && line.p[0] != '#' && read_line(&r, line, now_ns, &ret->lines, &err) != KAP_OK &&
+            ret->invalid++ == 0)
+            ret->first_error = err;
         text = kap_strn(text.p + n + (end != NULL), text.n - n - (end != NULL));
         kap_arena_reset(arena);
     }

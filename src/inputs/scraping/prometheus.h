@@ -6,7 +6,7 @@
 
 #include "inputs/listeners/reading.h"
 
-void kap_prometheus_read(struct kap_str text, const struct kap_reading_tag *target, size_t ntarget, int64_t now_ns,
-                         struct kap_taken *ret);
+void kap_prometheus_parse_metrics(struct kap_str text, const struct kap_reading_tag *target, size_t ntarget,
+                                  int64_t now_ns, struct kap_parsed_input *ret);
 
 #endif

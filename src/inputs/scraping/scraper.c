@@ -25,10 +25,10 @@ enum {
     FILES_SHARE = 4,    /* Idle connections take at most one of so many file descriptors: 16,384 under systemd. */
     /* Requests in progress get a turn after so many new ones. A busy server would otherwise begin all handshakes, and finish none in
      * time. */
-    BEGUN_TOGETHER = 8,
+    STARTS_PER_TURN = 8,
 };
 
-struct scraper {
+struct scraper_config {
     bool enabled;
     struct kap_str name, type, db, rp, scheme, metrics_path, username, password, bearer_token;
     struct kap_str proxy_url, discoverer_id, discoverer_service;
@@ -44,14 +44,14 @@ enum health {
     DOWN,
     OTHERS_UP, /* of a target that another member scrapes; see needs_check() */
     OTHERS_DOWN,
-    HEALTHS
+    HEALTH_COUNT
 };
 
-struct job {                 /* an enabled scraper */
-    const struct scraper *c; /* in a configuration that stays valid */
-    char *name;              /* differs from that of other jobs */
-    size_t targets[HEALTHS];
-    char *failure; /* the latest one, with its target */
+struct job {                             /* an enabled scraper */
+    const struct scraper_config *config; /* in a configuration that stays valid */
+    char *name;                          /* differs from that of other jobs */
+    size_t targets[HEALTH_COUNT];
+    char *last_error; /* the latest one, with its target */
     bool has_discovery;
     uint64_t refresh; /* the latest one that has found it */
 };
@@ -63,13 +63,13 @@ struct target {
     struct kap_reading_tag *tags; /* The first one is `instance`. */
     size_t ntags;
     enum health health;
-    bool down;   /* Its failure was logged. */
-    bool is_own; /* This member writes the points of the present request. */
+    bool has_logged_failure; /* Its failure was logged. */
+    bool is_own;             /* This member writes the points of the present request. */
     uint64_t refresh;
     int64_t interval_ns;              /* with which due_ns was computed */
     int64_t due_ns, ended_ns;         /* monotonic */
-    int64_t asked_ns;                 /* the time of its points */
-    size_t place;                     /* in the schedule; SIZE_MAX: it is not in it, as during its request */
+    int64_t requested_ns;             /* the time of its points */
+    size_t heap_index;                /* in the schedule; SIZE_MAX: it is not in it, as during its request */
     struct kap_input_request request; /* easy NULL: none is under way */
     struct kap_buf body;
 };
@@ -77,8 +77,8 @@ struct target {
 struct kap_scraper {
     struct kap_scraper_options opt;
     pthread_t thread;
-    bool running;
-    _Atomic bool stopping, changed, found; /* the configuration; targets */
+    bool is_running;
+    _Atomic bool is_stopping, has_new_config, has_new_targets; /* the configuration; targets */
     CURLM *multi;
     struct kap_discoveries *discoveries;
     const struct kap_config *config; /* the thread's own, as what follows */
@@ -92,7 +92,7 @@ struct kap_scraper {
 
 static void report_job(const struct job *j)
 {
-    const struct scraper *c = j->c;
+    const struct scraper_config *c = j->config;
     const size_t *n = j->targets;
     if (!j->has_discovery)
         kap_problem_raise(KAP_PROBLEM_SCRAPER_FAILS, kap_str(j->name),
@@ -103,7 +103,7 @@ static void report_job(const struct job *j)
     else if (!n[UNKNOWN])
         kap_problem_raise(KAP_PROBLEM_SCRAPER_FAILS, kap_str(j->name),
                           "no target of scraper %.*s answers (%zu tried): %s", KAP_STR_ARG(c->name),
-                          n[DOWN] + n[OTHERS_DOWN], j->failure);
+                          n[DOWN] + n[OTHERS_DOWN], j->last_error);
 }
 
 static void set_health(struct target *t, enum health health)
@@ -131,22 +131,22 @@ static int compare_due(const void *a, const void *b)
     return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
 }
 
-static void set_place(void *target, size_t index)
+static void set_heap_index(void *target, size_t index)
 {
-    ((struct target *)target)->place = index;
+    ((struct target *)target)->heap_index = index;
 }
 
 static void unschedule_target(struct kap_scraper *s, struct target *t)
 {
-    if (t->place != SIZE_MAX)
-        kap_heap_remove(&s->schedule, t->place);
-    t->place = SIZE_MAX;
+    if (t->heap_index != SIZE_MAX)
+        kap_heap_remove(&s->schedule, t->heap_index);
+    t->heap_index = SIZE_MAX;
 }
 
 /* The wall clock is read only here, so that a target keeps its rhythm after a restart, and on another member. */
 static void spread_target(struct kap_scraper *s, struct target *t, uint64_t hash)
 {
-    const int64_t interval_ns = t->interval_ns = t->job->c->interval_ns;
+    const int64_t interval_ns = t->interval_ns = t->job->config->interval_ns;
     const int64_t step_ns = (int64_t)(hash % SPREAD_STEPS) * (interval_ns / SPREAD_STEPS);
     const int64_t wait_ns = step_ns - kap_clock_wall(&kap_clock_system) % interval_ns;
     unschedule_target(s, t);
@@ -171,7 +171,7 @@ static void advance_target(struct target *t, int64_t now_ns)
 
 #define PARAM "__param_"
 
-static struct kap_str label_or(const struct kap_found_target *t, const char *name, struct kap_str otherwise)
+static struct kap_str get_label_or(const struct kap_found_target *t, const char *name, struct kap_str otherwise)
 {
     for (size_t i = 0; i < t->nlabels; i++)
         if (kap_str_is(t->labels[i].key, name))
@@ -188,13 +188,13 @@ static void add_param(struct kap_buf *url, struct kap_str name, struct kap_str v
 }
 
 /* Those of the configuration; a label __param_NAME stands for the first value of NAME. */
-static void add_params(struct kap_buf *url, const struct scraper *c, const struct kap_found_target *t)
+static void add_params(struct kap_buf *url, const struct scraper_config *c, const struct kap_found_target *t)
 {
     for (size_t i = 0; i < c->params.n; i++) {
         const struct kap_config_pair *p = &c->params.v[i];
         KAP_AUTO_FREE char *label = kap_asprintf(PARAM "%.*s", KAP_STR_ARG(p->key));
         for (size_t k = 0; k < p->values.n; k++)
-            add_param(url, p->key, k == 0 ? label_or(t, label, p->values.v[k]) : p->values.v[k]);
+            add_param(url, p->key, k == 0 ? get_label_or(t, label, p->values.v[k]) : p->values.v[k]);
     }
     for (size_t i = 0; i < t->nlabels; i++) {
         const struct kap_str key = t->labels[i].key;
@@ -206,7 +206,7 @@ static void add_params(struct kap_buf *url, const struct scraper *c, const struc
     }
 }
 
-static struct kap_str with_port(struct kap_arena *arena, struct kap_str address, struct kap_str scheme)
+static struct kap_str add_default_port(struct kap_arena *arena, struct kap_str address, struct kap_str scheme)
 {
     if (kap_address_split(address).has_port)
         return kap_arena_str(arena, address);
@@ -233,14 +233,14 @@ static bool is_listed(const struct kap_strings *list, struct kap_str s)
     return false;
 }
 
-struct adding {
+struct job_refresh {
     struct kap_scraper *s;
-    const struct scraper *c;
+    const struct scraper_config *c;
     struct job *job;
 };
 
 /* A target that is known keeps its time and its request. Takes the arena of `found`. */
-static void keep_target(struct kap_scraper *s, const struct target *found)
+static void register_target(struct kap_scraper *s, const struct target *found)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_addf(&key, "%s\n%s", found->job->name, found->url);
@@ -256,18 +256,18 @@ static void keep_target(struct kap_scraper *s, const struct target *found)
         kap_map_put(s->targets, kap_buf_str(&key), t);
     }
     t->refresh = s->refreshes;
-    if (t->interval_ns != t->job->c->interval_ns)
+    if (t->interval_ns != t->job->config->interval_ns)
         spread_target(s, t, kap_str_hash(kap_buf_str(&key)));
 }
 
 static void add_target(void *ctx, const struct kap_found_target *found)
 {
-    struct adding *to = ctx;
+    struct job_refresh *to = ctx;
     struct kap_arena *a = kap_arena_new_small();
-    const struct kap_str scheme = label_or(found, "__scheme__", to->c->scheme);
-    const struct kap_str path = label_or(found, "__metrics_path__", to->c->metrics_path);
-    const struct kap_str address = with_port(a, found->address, scheme);
-    const struct kap_str instance = kap_arena_str(a, label_or(found, "instance", address));
+    const struct kap_str scheme = get_label_or(found, "__scheme__", to->c->scheme);
+    const struct kap_str path = get_label_or(found, "__metrics_path__", to->c->metrics_path);
+    const struct kap_str address = add_default_port(a, found->address, scheme);
+    const struct kap_str instance = kap_arena_str(a, get_label_or(found, "instance", address));
     if (is_listed(&to->c->blacklist, instance)) {
         kap_arena_free(a);
         return;
@@ -275,9 +275,11 @@ static void add_target(void *ctx, const struct kap_found_target *found)
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     kap_buf_addf(&url, "%.*s://%.*s%.*s", KAP_STR_ARG(scheme), KAP_STR_ARG(address), KAP_STR_ARG(path));
     add_params(&url, to->c, found);
-    struct target t = { .job = to->job, .arena = a, .url = kap_arena_str(a, kap_buf_str(&url)).p, .place = SIZE_MAX };
+    struct target t = {
+        .job = to->job, .arena = a, .url = kap_arena_str(a, kap_buf_str(&url)).p, .heap_index = SIZE_MAX
+    };
     add_tags(&t, found, instance);
-    keep_target(to->s, &t);
+    register_target(to->s, &t);
 }
 
 static void end_request(struct kap_scraper *s, struct target *t)
@@ -312,31 +314,31 @@ static void remove_stale(struct kap_scraper *s)
         kap_problem_end(KAP_PROBLEM_SCRAPER_FAILS, key);
         kap_problem_end(KAP_PROBLEM_SCRAPER_LATE, key);
         kap_free(j->name);
-        kap_free(j->failure);
+        kap_free(j->last_error);
         kap_free(kap_map_del(s->jobs, key));
     }
 }
 
 /* A new configuration: which discoveries are needed now. */
-static void configure(struct kap_scraper *s)
+static void load_config(struct kap_scraper *s)
 {
     size_t n, nuses = 0;
     s->config = s->opt.config(s->opt.ctx);
-    const struct scraper *scrapers = kap_config_elements(s->config, "scraper", &n);
+    const struct scraper_config *scrapers = kap_config_elements(s->config, "scraper", &n);
     struct kap_discovery_use *uses = KAP_ARRAY(struct kap_discovery_use, n + 1);
     for (size_t i = 0; i < n; i++) {
         if (!scrapers[i].enabled)
             continue;
-        if (!kap_discoveries_knows(scrapers[i].discoverer_service))
+        if (!kap_discoveries_supports_kind(scrapers[i].discoverer_service))
             kap_log(KAP_LOG_WARN, "scraper", "this kind of discovery is not supported yet: the scraper has no effect",
                     kap_kv_n("name", scrapers[i].name), kap_kv_n("discoverer", scrapers[i].discoverer_service));
         uses[nuses++] = (struct kap_discovery_use){ scrapers[i].discoverer_service, scrapers[i].discoverer_id };
     }
-    kap_discoveries_use(s->discoveries, s->config, uses, nuses);
+    kap_discoveries_set_used(s->discoveries, s->config, uses, nuses);
     kap_free(uses);
 }
 
-static void refresh_job(struct kap_scraper *s, const struct scraper *c)
+static void refresh_job(struct kap_scraper *s, const struct scraper_config *c)
 {
     const struct kap_discovery_use use = { c->discoverer_service, c->discoverer_id };
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -349,15 +351,16 @@ static void refresh_job(struct kap_scraper *s, const struct scraper *c)
         j->name = kap_strdup(name.p);
         kap_map_put(s->jobs, kap_buf_str(&name), j);
     }
-    j->c = c;
+    j->config = c;
     j->refresh = s->refreshes;
-    j->has_discovery = kap_discoveries_each(s->discoveries, &use, add_target, &(struct adding){ s, c, j });
+    j->has_discovery = kap_discoveries_visit_targets(s->discoveries, &use, add_target,
+                                                     &(struct job_refresh){ s, c, j });
 }
 
 static void refresh(struct kap_scraper *s)
 {
     size_t n;
-    const struct scraper *scrapers = kap_config_elements(s->config, "scraper", &n);
+    const struct scraper_config *scrapers = kap_config_elements(s->config, "scraper", &n);
     s->refreshes++;
     for (size_t i = 0; i < n; i++)
         if (scrapers[i].enabled)
@@ -370,38 +373,38 @@ static void refresh(struct kap_scraper *s)
 
 /* ---- asking ---- */
 
-static size_t keep(char *p, size_t size, size_t n, void *ctx)
+static size_t on_body_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
     kap_buf_addn(body, p, size * n);
     return body->failed ? 0 : size * n;
 }
 
-static void ask(struct kap_scraper *s, struct target *t)
+static void begin_request(struct kap_scraper *s, struct target *t)
 {
-    const struct scraper *c = t->job->c;
-    t->asked_ns = kap_clock_wall(&kap_clock_system);
+    const struct scraper_config *c = t->job->config;
+    t->requested_ns = kap_clock_wall(&kap_clock_system);
     if (!kap_input_request_begin(&t->request, t->url, &c->tls))
         return;
     CURL *h = t->request.easy;
     kap_buf_reset(&t->body);
     t->body.max = BODY_BYTES;
-    kap_input_request_header(&t->request, "Accept", KAP_STR("text/plain;version=0.0.4"));
+    kap_input_request_add_header(&t->request, "Accept", KAP_STR("text/plain;version=0.0.4"));
     if (c->bearer_token.n) {
         KAP_AUTO_FREE char *bearer = kap_asprintf("Bearer %.*s", KAP_STR_ARG(c->bearer_token));
-        kap_input_request_header(&t->request, "Authorization", kap_str(bearer));
+        kap_input_request_add_header(&t->request, "Authorization", kap_str(bearer));
     }
-    kap_input_request_login(&t->request, c->username, c->password);
+    kap_input_request_set_login(&t->request, c->username, c->password);
     curl_easy_setopt(h, CURLOPT_PRIVATE, t);
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(KAP_MIN(c->timeout_ns, c->interval_ns) / KAP_MS));
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body_data);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &t->body);
     kap_http_proxy(h, c->proxy_url.n ? c->proxy_url.p : ""); /* as Prometheus: never what the environment says */
     curl_multi_add_handle(s->multi, h);
 }
 
 /* Statistics of each request, as Prometheus has them. */
-static void add_own(const struct target *t, const char *name, double value, struct kap_buf *lines)
+static void add_scrape_metric(const struct target *t, const char *name, double value, struct kap_buf *lines)
 {
     struct kap_reading_tag *tags = KAP_ARRAY(struct kap_reading_tag, t->ntags + 1);
     memcpy(tags, t->tags, t->ntags * sizeof *tags);
@@ -411,7 +414,7 @@ static void add_own(const struct target *t, const char *name, double value, stru
                                    .ntags = t->ntags + 1,
                                    .field = KAP_STR("value"),
                                    .value = value,
-                                   .time_ns = t->asked_ns };
+                                   .time_ns = t->requested_ns };
     kap_reading_write(lines, &r);
     kap_free(tags);
 }
@@ -419,18 +422,18 @@ static void add_own(const struct target *t, const char *name, double value, stru
 /* Logged when a target fails first, not each time. */
 static void report_down(struct target *t, const char *why)
 {
-    kap_free(t->job->failure);
-    t->job->failure = kap_asprintf("%.*s: %s", KAP_STR_ARG(t->tags[0].value), why);
+    kap_free(t->job->last_error);
+    t->job->last_error = kap_asprintf("%.*s: %s", KAP_STR_ARG(t->tags[0].value), why);
     if (!t->is_own)
         return;
-    if (!t->down)
+    if (!t->has_logged_failure)
         kap_log(KAP_LOG_WARN, "scraper", "cannot scrape a target", kap_kv_s("url", t->url), kap_kv_s("err", why));
-    t->down = true;
+    t->has_logged_failure = true;
 }
 
-static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
+static void finish_request(struct kap_scraper *s, struct target *t, CURLcode code)
 {
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input parsed = { 0 };
     struct kap_error err;
     long status = 0;
     double seconds = 0;
@@ -438,53 +441,53 @@ static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
     char why[64];
     curl_easy_getinfo(t->request.easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(t->request.easy, CURLINFO_TOTAL_TIME, &seconds);
-    const bool has_answer = code == CURLE_OK && status == 200;
+    const bool has_response = code == CURLE_OK && status == 200;
     snprintf(why, sizeof why, "HTTP status %ld", status);
-    if (has_answer)
-        kap_prometheus_read(kap_buf_str(&t->body), t->tags, t->ntags, t->asked_ns, &taken);
+    if (has_response)
+        kap_prometheus_parse_metrics(kap_buf_str(&t->body), t->tags, t->ntags, t->requested_ns, &parsed);
     else
         report_down(t, code == CURLE_OK ? why : curl_easy_strerror(code));
-    if (taken.wrong)
-        report_down(t, taken.why.msg);
-    const bool up = has_answer && taken.wrong == 0; /* a login page is no answer */
-    t->down = t->down && !up;
-    add_own(t, "up", up, &taken.lines);
-    add_own(t, "scrape_duration_seconds", seconds, &taken.lines);
-    const struct kap_write w = { .db = t->job->c->db,
-                                 .rp = t->job->c->rp,
+    if (parsed.invalid)
+        report_down(t, parsed.first_error.msg);
+    const bool up = has_response && parsed.invalid == 0; /* a login page is no answer */
+    t->has_logged_failure = t->has_logged_failure && !up;
+    add_scrape_metric(t, "up", up, &parsed.lines);
+    add_scrape_metric(t, "scrape_duration_seconds", seconds, &parsed.lines);
+    const struct kap_write w = { .db = t->job->config->db,
+                                 .rp = t->job->config->rp,
                                  .precision = KAP_STR("n"),
-                                 .body = kap_buf_str(&taken.lines),
+                                 .body = kap_buf_str(&parsed.lines),
                                  .is_scraped = true };
     if (t->is_own && kap_intake_write(s->opt.intake, &w, &n, &err) != KAP_OK)
         report_down(t, err.msg);
-    kap_buf_done(&taken.lines);
+    kap_buf_done(&parsed.lines);
     set_health(t, t->is_own ? (up ? UP : DOWN) : (up ? OTHERS_UP : OTHERS_DOWN));
     end_request(s, t);
     t->ended_ns = kap_clock_mono(&kap_clock_system);
     kap_heap_push(&s->schedule, t);
 }
 
-static void take_answers(struct kap_scraper *s)
+static void finish_requests(struct kap_scraper *s)
 {
     int left;
     for (const CURLMsg *m; (m = curl_multi_info_read(s->multi, &left)) != NULL;) {
         struct target *t;
         const CURLcode code = m->data.result;
         if (m->msg == CURLMSG_DONE && curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t) == CURLE_OK)
-            answered(s, t, code);
+            finish_request(s, t, code);
     }
 }
 
-static void ask_due_targets(struct kap_scraper *s)
+static void begin_due_requests(struct kap_scraper *s)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     size_t begun = 0;
-    for (struct target *t; begun < BEGUN_TOGETHER && (t = kap_heap_peek(&s->schedule)) && t->due_ns <= now_ns;) {
+    for (struct target *t; begun < STARTS_PER_TURN && (t = kap_heap_peek(&s->schedule)) && t->due_ns <= now_ns;) {
         unschedule_target(s, t);
-        t->is_own = !kap_intake_has_members(s->opt.intake) || s->opt.is_first(s->opt.ctx, kap_str(t->url));
+        t->is_own = !kap_intake_has_members(s->opt.intake) || s->opt.is_responsible(s->opt.ctx, kap_str(t->url));
         advance_target(t, now_ns);
         if (t->is_own || needs_check(t))
-            ask(s, t);
+            begin_request(s, t);
         else
             set_health(t, UNKNOWN);
         if (t->request.easy)
@@ -502,20 +505,20 @@ static void await_events(struct kap_scraper *s)
         curl_multi_poll(s->multi, NULL, 0, (int)(KAP_MIN(wait_ns, KAP_HOUR) / KAP_MS) + 1, NULL);
 }
 
-static void *run(void *arg)
+static void *run_scraper(void *arg)
 {
     struct kap_scraper *s = arg;
-    atomic_store(&s->changed, true);
-    while (!atomic_load(&s->stopping)) {
+    atomic_store(&s->has_new_config, true);
+    while (!atomic_load(&s->is_stopping)) {
         int running;
-        const bool changed = atomic_exchange(&s->changed, false);
+        const bool changed = atomic_exchange(&s->has_new_config, false);
         if (changed)
-            configure(s);
-        if (atomic_exchange(&s->found, false) || changed)
+            load_config(s);
+        if (atomic_exchange(&s->has_new_targets, false) || changed)
             refresh(s);
-        ask_due_targets(s);
+        begin_due_requests(s);
         curl_multi_perform(s->multi, &running);
-        take_answers(s);
+        finish_requests(s);
         await_events(s);
     }
     s->refreshes++;
@@ -525,10 +528,10 @@ static void *run(void *arg)
 
 /* ---- life ---- */
 
-static void other_targets(void *ctx)
+static void on_targets_changed(void *ctx)
 {
     struct kap_scraper *s = ctx;
-    atomic_store(&s->found, true);
+    atomic_store(&s->has_new_targets, true);
     curl_multi_wakeup(s->multi);
 }
 
@@ -539,11 +542,11 @@ enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struc
     s->opt = *options;
     s->jobs = kap_map_new();
     s->targets = kap_map_new();
-    kap_heap_init(&s->schedule, compare_due, set_place);
+    kap_heap_init(&s->schedule, compare_due, set_heap_index);
     s->multi = curl_multi_init();
-    s->running = s->multi && kap_discoveries_new(other_targets, s, &s->discoveries, err) == KAP_OK &&
-                 kap_thread_start(&s->thread, "scraper", run, s) == 0;
-    if (!s->running) {
+    s->is_running = s->multi && kap_discoveries_new(on_targets_changed, s, &s->discoveries, err) == KAP_OK &&
+                    kap_thread_start(&s->thread, "scraper", run_scraper, s) == 0;
+    if (!s->is_running) {
         kap_scraper_free(s);
         return kap_fail(err, KAP_EINTERNAL, "scrapers cannot be set up");
     }
@@ -551,21 +554,21 @@ enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struc
     return KAP_OK;
 }
 
-void kap_scraper_poke(struct kap_scraper *s)
+void kap_scraper_reload(struct kap_scraper *s)
 {
-    atomic_store(&s->changed, true);
+    atomic_store(&s->has_new_config, true);
     curl_multi_wakeup(s->multi);
 }
 
 void kap_scraper_stop(struct kap_scraper *s)
 {
-    if (!s || !s->running)
+    if (!s || !s->is_running)
         return;
-    atomic_store(&s->stopping, true);
+    atomic_store(&s->is_stopping, true);
     curl_multi_wakeup(s->multi);
     kap_thread_join(s->thread);
     kap_discoveries_free(KAP_STEAL(s->discoveries));
-    s->running = false;
+    s->is_running = false;
 }
 
 void kap_scraper_free(struct kap_scraper *s)
@@ -586,8 +589,8 @@ void kap_scraper_free(struct kap_scraper *s)
 static void init_scraper(void *config)
 {
     const struct kap_str none = KAP_STR("");
-    struct scraper *c = config;
-    *c = (struct scraper){
+    struct scraper_config *c = config;
+    *c = (struct scraper_config){
         .name = none,
         .type = KAP_STR("prometheus"),
         .db = none,
@@ -609,12 +612,12 @@ static void init_scraper(void *config)
 static enum kap_status set_params(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                   struct kap_error *err)
 {
-    return kap_config_add_pair(&((struct scraper *)config)->params, arena, args, nargs, true, err);
+    return kap_config_add_pair(&((struct scraper_config *)config)->params, arena, args, nargs, true, err);
 }
 
 static enum kap_status check_scraper(const void *config, struct kap_error *err)
 {
-    const struct scraper *c = config;
+    const struct scraper_config *c = config;
     if (!c->enabled)
         return KAP_OK;
     if (c->name.n == 0)
@@ -631,10 +634,10 @@ static enum kap_status check_scraper(const void *config, struct kap_error *err)
     return KAP_OK;
 }
 
-#define SCRAPER(kind, member, option, text) KAP_PROP_AT(kind, struct scraper, member, NULL, option, text)
+#define SCRAPER(kind, member, option, text) KAP_PROP_AT(kind, struct scraper_config, member, NULL, option, text)
 #define SECRET(member, opt, text) \
     { \
-        .kind = KAP_PROP_STRING, .secret = true, .option = (opt), .offset = offsetof(struct scraper, member), \
+        .kind = KAP_PROP_STRING, .secret = true, .option = (opt), .offset = offsetof(struct scraper_config, member), \
         .doc = (text) \
     }
 static const struct kap_prop scraper_props[] = {
@@ -654,7 +657,7 @@ static const struct kap_prop scraper_props[] = {
     SCRAPER(STRING, username, "username", "User for basic authentication."),
     SECRET(password, "password", "Password."),
     SECRET(bearer_token, "bearer-token", "Bearer token, instead of a user."),
-    KAP_INPUT_TLS_PROPS(struct scraper),
+    KAP_INPUT_TLS_PROPS(struct scraper_config),
     SCRAPER(STRING, proxy_url, "proxy-url", "HTTP proxy."),
     SCRAPER(STRING, discoverer_id, "discoverer-id", "ID of the discovery section with the targets."),
     SCRAPER(STRING, discoverer_service, "discoverer-service", "Name of that discovery section, such as \"consul\"."),
@@ -664,11 +667,11 @@ static const struct kap_prop scraper_props[] = {
 const struct kap_section kap_scraper_section = {
     .name = "scraper",
     .doc = "Metrics that the server reads from targets by HTTP, as Prometheus does.",
-    .size = sizeof(struct scraper),
+    .size = sizeof(struct scraper_config),
     .init = init_scraper,
     .props = scraper_props,
-    .many = true,
+    .is_repeatable = true,
     .element_key = "name",
-    .overridable = true,
+    .is_overridable = true,
     .check = check_scraper
 };

@@ -17,13 +17,13 @@ struct kap_scraper_options {
     const struct kap_config *(*config)(void *ctx); /* as it is now; stays valid until freed */
     struct kap_point_intake *intake;
     /* In a cluster one member scrapes each target: is it this one? */
-    bool (*is_first)(void *ctx, struct kap_str url);
+    bool (*is_responsible)(void *ctx, struct kap_str url);
 };
 
 enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struct kap_scraper **ret,
                                 struct kap_error *err);
-void kap_scraper_poke(struct kap_scraper *s); /* the configuration has changed */
-void kap_scraper_stop(struct kap_scraper *s); /* nothing more enters the engine; NULL is fine */
-void kap_scraper_free(struct kap_scraper *s); /* NULL is fine */
+void kap_scraper_reload(struct kap_scraper *s); /* the configuration has changed */
+void kap_scraper_stop(struct kap_scraper *s);   /* nothing more enters the engine; NULL is fine */
+void kap_scraper_free(struct kap_scraper *s);   /* NULL is fine */
 
 #endif

@@ -25,7 +25,7 @@ static void on_event(zhandle_t *zh, int type, int state, const char *path, void 
 {
 }
 
-static zhandle_t *connect_to(const struct kap_zookeeper *z, const _Atomic bool *cancel, struct kap_error *err)
+static zhandle_t *open_session(const struct kap_zookeeper *z, const _Atomic bool *cancel, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf hosts = { 0 };
     for (size_t i = 0; i < z->servers.n; i++)
@@ -43,42 +43,42 @@ static zhandle_t *connect_to(const struct kap_zookeeper *z, const _Atomic bool *
     return NULL;
 }
 
-static enum kap_status read_one(zhandle_t *zh, const char *path, struct paths *more,
-                                void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
-                                struct kap_error *err)
+static enum kap_status read_node(zhandle_t *zh, const char *path, struct paths *more,
+                                 void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
+                                 struct kap_error *err)
 {
-    struct String_vector below = { 0 };
+    struct String_vector children = { 0 };
     KAP_AUTO_FREE char *data = kap_alloc(DATA_BYTES);
     int n = DATA_BYTES;
     int code = zoo_get(zh, path, 0, data, &n, NULL);
     if (code == ZOK)
-        code = zoo_get_children(zh, path, 0, &below);
+        code = zoo_get_children(zh, path, 0, &children);
     if (code == ZNONODE)
         return KAP_OK; /* there is no such member, or not any more */
     if (code != ZOK)
         return kap_fail(err, KAP_EIO, "%s: %s", path, zerror(code));
-    json_t *member = json_loadb(data, (size_t)KAP_MAX(n, 0), 0, NULL);
-    if (json_is_object(member))
-        add(member, ret);
-    json_decref(member);
-    for (int i = 0; i < below.count && more->n < PATHS_MAX; i++)
-        add_path(more, kap_asprintf("%s/%s", strcmp(path, "/") == 0 ? "" : path, below.data[i]));
-    deallocate_String_vector(&below);
+    json_t *registration = json_loadb(data, (size_t)KAP_MAX(n, 0), 0, NULL);
+    if (json_is_object(registration))
+        add(registration, ret);
+    json_decref(registration);
+    for (int i = 0; i < children.count && more->n < PATHS_MAX; i++)
+        add_path(more, kap_asprintf("%s/%s", strcmp(path, "/") == 0 ? "" : path, children.data[i]));
+    deallocate_String_vector(&children);
     return KAP_OK;
 }
 
-enum kap_status kap_zookeeper_look(const struct kap_zookeeper *z, const _Atomic bool *cancel,
-                                   void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
-                                   struct kap_error *err)
+enum kap_status kap_zookeeper_find_targets(const struct kap_zookeeper *z, const _Atomic bool *cancel,
+                                           void (*add)(const json_t *member, struct kap_found *ret),
+                                           struct kap_found *ret, struct kap_error *err)
 {
-    zhandle_t *zh = connect_to(z, cancel, err);
+    zhandle_t *zh = open_session(z, cancel, err);
     struct paths paths = { 0 };
     enum kap_status st = zh ? KAP_OK : KAP_EIO;
     for (size_t i = 0; i < z->paths.n; i++)
         add_path(&paths, kap_strndup(z->paths.v[i].p, z->paths.v[i].n));
     for (size_t i = 0; i < paths.n; i++) {
         if (st == KAP_OK && !atomic_load(cancel))
-            st = read_one(zh, paths.v[i], &paths, add, ret, err);
+            st = read_node(zh, paths.v[i], &paths, add, ret, err);
         kap_free(paths.v[i]);
     }
     kap_free((void *)paths.v);

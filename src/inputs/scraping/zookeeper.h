@@ -12,9 +12,9 @@ struct kap_zookeeper {
 };
 
 /* Each path, and all below it: `add` gets what is JSON there. */
-enum kap_status kap_zookeeper_look(const struct kap_zookeeper *z, const _Atomic bool *cancel,
-                                   void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
-                                   struct kap_error *err);
+enum kap_status kap_zookeeper_find_targets(const struct kap_zookeeper *z, const _Atomic bool *cancel,
+                                           void (*add)(const json_t *member, struct kap_found *ret),
+                                           struct kap_found *ret, struct kap_error *err);
 
 void kap_zookeeper_init(void *config);
 /* `kind`: as messages call it. */

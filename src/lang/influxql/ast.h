@@ -71,7 +71,7 @@ struct ql_lexeme ql_lex(const struct ql_lexer *l);
 struct ql_lexeme ql_lex_regex(const struct ql_lexer *l);
 const char *ql_op_text(enum ql_op op);
 /* A keyword in capitals, operators and truth values included; NULL: the word is none. */
-const char *ql_keyword(struct kap_str word);
+const char *ql_find_keyword(struct kap_str word);
 
 enum ql_kind {
     QL_EXPR_VAR,      /* text, cast */
@@ -111,10 +111,10 @@ struct ql_field {
 };
 
 struct ql_source {
-    struct kap_influxql_source at;
+    struct kap_influxql_source location;
     struct kap_str name;
-    bool same_name;        /* target db.rp.:MEASUREMENT */
-    struct ql_expr *regex; /* in place of the name */
+    bool keeps_source_name; /* target db.rp.:MEASUREMENT */
+    struct ql_expr *regex;  /* in place of the name */
 };
 
 enum ql_fill { QL_FILL_NULL, QL_FILL_NONE, QL_FILL_PREVIOUS, QL_FILL_LINEAR, QL_FILL_INT, QL_FILL_FLOAT };
@@ -132,10 +132,10 @@ struct ql_select {
     enum ql_fill fill;
     int64_t fill_int;
     double fill_float;
-    bool ordered, descending, order_by_name;
+    bool has_order_by, is_descending, order_names_time;
     int64_t limit, offset, slimit, soffset;
     struct kap_str zone;
-    const char *bad_mix; /* why its calls and columns cannot stand beside each other; NULL: they can */
+    const char *mix_error; /* why its calls and columns cannot stand beside each other; NULL: they can */
 };
 
 /* What InfluxDB would refuse whatever the data. */

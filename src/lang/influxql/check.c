@@ -17,7 +17,7 @@ static bool is_one_of(struct kap_str name, const char *const *names, size_t n)
 }
 
 /* top(), bottom(): several values of one series. */
-static bool takes_many(const struct ql_expr *e)
+static bool is_top_or_bottom(const struct ql_expr *e)
 {
     return is_call(e, "top") || is_call(e, "bottom");
 }
@@ -39,7 +39,7 @@ static bool is_column(const struct ql_expr *e)
     return e->kind == QL_EXPR_VAR || e->kind == QL_EXPR_WILDCARD || e->kind == QL_EXPR_REGEX;
 }
 
-static const char *type_name(const struct ql_expr *e)
+static const char *get_go_type_name(const struct ql_expr *e)
 {
     static const char *const names[] = {
         [QL_EXPR_VAR] = "VarRef",
@@ -60,16 +60,16 @@ static const char *type_name(const struct ql_expr *e)
 }
 
 /* Calls fn for each call that is not an argument of another one, until it fails. */
-static enum kap_status each_call(const struct ql_expr *e,
-                                 enum kap_status (*fn)(const struct ql_select *s, const struct ql_expr *call,
-                                                       struct kap_error *err),
-                                 const struct ql_select *s, struct kap_error *err)
+static enum kap_status for_each_call(const struct ql_expr *e,
+                                     enum kap_status (*fn)(const struct ql_select *s, const struct ql_expr *call,
+                                                           struct kap_error *err),
+                                     const struct ql_select *s, struct kap_error *err)
 {
     if (e->kind == QL_EXPR_CALL)
         return fn(s, e, err);
     if (e->left)
-        KAP_TRY(each_call(e->left, fn, s, err));
-    return e->right ? each_call(e->right, fn, s, err) : KAP_OK;
+        KAP_TRY(for_each_call(e->left, fn, s, err));
+    return e->right ? for_each_call(e->right, fn, s, err) : KAP_OK;
 }
 
 /* ---- fields ---- */
@@ -91,34 +91,35 @@ static void count_names(const struct ql_expr *e, size_t *n, bool *only_time)
 }
 
 struct mixture {
-    bool calls, columns;
+    bool has_calls, has_columns;
 };
 
-static enum kap_status check_mixture(const struct ql_expr *e, struct mixture *m, struct kap_error *err);
+static enum kap_status scan_operands(const struct ql_expr *e, struct mixture *m, struct kap_error *err);
 
 static enum kap_status check_binary(const struct ql_expr *e, struct kap_error *err)
 {
     struct mixture m = { false, false };
-    KAP_TRY(check_mixture(e, &m, err));
-    return m.calls && m.columns ? kap_fail(err, KAP_EINVAL, "binary expressions cannot mix aggregates and raw fields")
-                                : KAP_OK;
+    KAP_TRY(scan_operands(e, &m, err));
+    return m.has_calls && m.has_columns
+               ? kap_fail(err, KAP_EINVAL, "binary expressions cannot mix aggregates and raw fields")
+               : KAP_OK;
 }
 
-static enum kap_status check_mixture(const struct ql_expr *e, struct mixture *m, struct kap_error *err)
+static enum kap_status scan_operands(const struct ql_expr *e, struct mixture *m, struct kap_error *err)
 {
     if (e->kind == QL_EXPR_CALL) {
-        m->calls = true;
-        if (takes_many(e))
+        m->has_calls = true;
+        if (is_top_or_bottom(e))
             return kap_fail(err, KAP_EINVAL, "cannot use %.*s() inside of a binary expression", KAP_STR_ARG(e->text));
         for (size_t i = 0; i < e->nargs; i++)
             if (e->args[i]->kind == QL_EXPR_BINARY)
                 return check_binary(e->args[i], err);
         return KAP_OK;
     }
-    m->columns |= e->kind == QL_EXPR_VAR;
+    m->has_columns |= e->kind == QL_EXPR_VAR;
     if (e->left)
-        KAP_TRY(check_mixture(e->left, m, err));
-    return e->right ? check_mixture(e->right, m, err) : KAP_OK;
+        KAP_TRY(scan_operands(e->left, m, err));
+    return e->right ? scan_operands(e->right, m, err) : KAP_OK;
 }
 
 static enum kap_status check_fields(const struct ql_select *s, struct kap_error *err)
@@ -190,7 +191,7 @@ static enum kap_status check_dimensions(const struct ql_select *s, struct kap_er
     return KAP_OK;
 }
 
-static bool is_grouped(const struct ql_select *s)
+static bool is_text_grouped_by_time(const struct ql_select *s)
 {
     for (size_t i = 0; i < s->ndims; i++)
         if (s->dims[i]->kind == QL_EXPR_CALL && s->dims[i]->args[0]->i > 0)
@@ -200,12 +201,12 @@ static bool is_grouped(const struct ql_select *s)
 
 /* ---- functions ---- */
 
-struct calls {
+struct call_summary {
     size_t n;
     bool only_selectors;
 };
 
-static void count_calls(const struct ql_expr *e, struct calls *c)
+static void count_calls(const struct ql_expr *e, struct call_summary *c)
 {
     static const char *const selectors[] = { "bottom", "first", "last", "max", "min", "percentile", "sample", "top" };
     if (e->kind == QL_EXPR_CALL) {
@@ -220,9 +221,9 @@ static void count_calls(const struct ql_expr *e, struct calls *c)
 }
 
 /* One selector may stand beside columns, as it picks a row that has them. */
-static const char *bad_mix(const struct ql_select *s)
+static const char *find_mix_error(const struct ql_select *s)
 {
-    struct calls all = { .only_selectors = true };
+    struct call_summary all = { .only_selectors = true };
     size_t aggregates = 0; /* fields that are made of calls */
     for (size_t i = 0; i < s->nfields; i++) {
         const size_t before = all.n;
@@ -237,31 +238,31 @@ static const char *bad_mix(const struct ql_select *s)
 
 static enum kap_status check_mix(const struct ql_select *s, struct kap_error *err)
 {
-    return s->bad_mix ? kap_fail(err, KAP_EINVAL, "%s", s->bad_mix) : KAP_OK;
+    return s->mix_error ? kap_fail(err, KAP_EINVAL, "%s", s->mix_error) : KAP_OK;
 }
 
-static enum kap_status wrong_count(const struct ql_expr *e, size_t expected, struct kap_error *err)
+static enum kap_status fail_argument_count(const struct ql_expr *e, size_t expected, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "invalid number of arguments for %.*s, expected %zu, got %zu",
                     KAP_STR_ARG(e->text), expected, e->nargs);
 }
 
-static enum kap_status no_field(const struct ql_expr *e, struct kap_error *err)
+static enum kap_status fail_field_expected(const struct ql_expr *e, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "expected field argument in %.*s()", KAP_STR_ARG(e->text));
 }
 
-static enum kap_status check_many(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+static enum kap_status check_top_or_bottom(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    KAP_AUTO_BUF struct kap_buf printed = { 0 };
     if (e->nargs < 2)
         return kap_fail(err, KAP_EINVAL, "invalid number of arguments for %.*s, expected at least 2, got %zu",
                         KAP_STR_ARG(e->text), e->nargs);
     const struct ql_expr *limit = e->args[e->nargs - 1];
     if (limit->kind != QL_EXPR_INT) {
-        ql_expr_print(&shown, limit);
+        ql_expr_print(&printed, limit);
         return kap_fail(err, KAP_EINVAL, "expected integer as last argument in %.*s(), found %s", KAP_STR_ARG(e->text),
-                        shown.p);
+                        printed.p);
     }
     if (s->limit && limit->i > s->limit)
         return kap_fail(err, KAP_EINVAL,
@@ -270,22 +271,23 @@ static enum kap_status check_many(const struct ql_select *s, const struct ql_exp
     for (size_t i = 0; i + 1 < e->nargs; i++) {
         if (e->args[i]->kind == QL_EXPR_VAR)
             continue;
-        ql_expr_print(&shown, e->args[i]);
+        ql_expr_print(&printed, e->args[i]);
         return kap_fail(err, KAP_EINVAL, "only fields or tags are allowed in %.*s(), found %s", KAP_STR_ARG(e->text),
-                        shown.p);
+                        printed.p);
     }
     return KAP_OK;
 }
 
 /* percentile(), sample(): a column and a number. */
-static enum kap_status check_pick(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+static enum kap_status check_percentile_or_sample(const struct ql_select *s, const struct ql_expr *e,
+                                                  struct kap_error *err)
 {
     const bool percentile = is_call(e, "percentile");
     KAP_TRY(check_mix(s, err));
     if (e->nargs != 2)
-        return wrong_count(e, 2, err);
+        return fail_argument_count(e, 2, err);
     if (!is_column(e->args[0]))
-        return no_field(e, err);
+        return fail_field_expected(e, err);
     if (e->args[1]->kind != QL_EXPR_INT && !(percentile && e->args[1]->kind == QL_EXPR_NUMBER))
         return kap_fail(err, KAP_EINVAL, "expected %s argument in %.*s()", percentile ? "float" : "integer",
                         KAP_STR_ARG(e->text));
@@ -295,28 +297,28 @@ static enum kap_status check_pick(const struct ql_select *s, const struct ql_exp
 /* One column; for count() also what is distinct of one. */
 static enum kap_status check_aggregate(const struct ql_expr *e, bool outermost, struct kap_error *err)
 {
-    const bool counts = outermost && is_call(e, "count");
-    const struct ql_expr *of = e->nargs ? e->args[0] : NULL;
-    if (counts && e->nargs > 1 && of->kind == QL_EXPR_DISTINCT)
+    const bool is_count = outermost && is_call(e, "count");
+    const struct ql_expr *arg = e->nargs ? e->args[0] : NULL;
+    if (is_count && e->nargs > 1 && arg->kind == QL_EXPR_DISTINCT)
         return kap_fail(err, KAP_EINVAL, "count(distinct <field>) can only have one argument");
     if (e->nargs != 1)
-        return wrong_count(e, 1, err);
-    if (is_column(of) || (counts && of->kind == QL_EXPR_DISTINCT))
+        return fail_argument_count(e, 1, err);
+    if (is_column(arg) || (is_count && arg->kind == QL_EXPR_DISTINCT))
         return KAP_OK;
-    if (!counts || !is_call(of, "distinct"))
-        return no_field(e, err);
-    if (of->nargs != 1)
+    if (!is_count || !is_call(arg, "distinct"))
+        return fail_field_expected(e, err);
+    if (arg->nargs != 1)
         return kap_fail(err, KAP_EINVAL, "count(distinct <field>) can only have one argument");
-    return of->args[0]->kind == QL_EXPR_VAR ? KAP_OK : no_field(of, err);
+    return arg->args[0]->kind == QL_EXPR_VAR ? KAP_OK : fail_field_expected(arg, err);
 }
 
-static enum kap_status check_window(const struct ql_expr *e, struct kap_error *err)
+static enum kap_status check_moving_average(const struct ql_expr *e, struct kap_error *err)
 {
     if (e->nargs != 2)
-        return wrong_count(e, 2, err);
+        return fail_argument_count(e, 2, err);
     if (e->args[1]->kind != QL_EXPR_INT)
         return kap_fail(err, KAP_EINVAL, "second argument for moving_average must be an integer, got *influxql.%s",
-                        type_name(e->args[1]));
+                        get_go_type_name(e->args[1]));
     if (e->args[1]->i <= 1)
         return kap_fail(err, KAP_EINVAL, "moving_average window must be greater than 1, got %lld",
                         (long long)e->args[1]->i);
@@ -324,7 +326,7 @@ static enum kap_status check_window(const struct ql_expr *e, struct kap_error *e
 }
 
 /* derivative(), non_negative_derivative(), elapsed(): a unit may follow. */
-static enum kap_status check_unit(const struct ql_expr *e, struct kap_error *err)
+static enum kap_status check_optional_unit(const struct ql_expr *e, struct kap_error *err)
 {
     if (e->nargs < 1 || e->nargs > 2)
         return kap_fail(err, KAP_EINVAL,
@@ -332,7 +334,7 @@ static enum kap_status check_unit(const struct ql_expr *e, struct kap_error *err
                         KAP_STR_ARG(e->text), e->nargs);
     if (e->nargs == 2 && e->args[1]->kind != QL_EXPR_DURATION)
         return kap_fail(err, KAP_EINVAL, "second argument to %.*s must be a duration, got *influxql.%s",
-                        KAP_STR_ARG(e->text), type_name(e->args[1]));
+                        KAP_STR_ARG(e->text), get_go_type_name(e->args[1]));
     return KAP_OK;
 }
 
@@ -340,23 +342,23 @@ static enum kap_status check_transformation(const struct ql_select *s, const str
 {
     KAP_TRY(check_mix(s, err));
     if (is_call(e, "moving_average"))
-        KAP_TRY(check_window(e, err));
+        KAP_TRY(check_moving_average(e, err));
     else if (is_call(e, "difference") || is_call(e, "cumulative_sum"))
-        KAP_TRY(e->nargs == 1 ? KAP_OK : wrong_count(e, 1, err));
+        KAP_TRY(e->nargs == 1 ? KAP_OK : fail_argument_count(e, 1, err));
     else
-        KAP_TRY(check_unit(e, err));
-    const struct ql_expr *of = e->args[0];
-    if (of->kind != QL_EXPR_CALL)
+        KAP_TRY(check_optional_unit(e, err));
+    const struct ql_expr *arg = e->args[0];
+    if (arg->kind != QL_EXPR_CALL)
         return KAP_OK;
-    if (takes_many(of))
-        return check_many(s, of, err);
-    return is_call(of, "percentile") ? check_pick(s, of, err) : check_aggregate(of, false, err);
+    if (is_top_or_bottom(arg))
+        return check_top_or_bottom(s, arg, err);
+    return is_call(arg, "percentile") ? check_percentile_or_sample(s, arg, err) : check_aggregate(arg, false, err);
 }
 
 static enum kap_status check_forecast(const struct ql_expr *e, struct kap_error *err)
 {
     if (e->nargs != 3)
-        return wrong_count(e, 3, err);
+        return fail_argument_count(e, 3, err);
     if (e->args[0]->kind != QL_EXPR_CALL)
         return kap_fail(err, KAP_EINVAL, "must use aggregate function with %.*s", KAP_STR_ARG(e->text));
     if (e->args[1]->kind != QL_EXPR_INT)
@@ -373,10 +375,10 @@ static enum kap_status check_call(const struct ql_select *s, const struct ql_exp
 {
     if (is_transformation(e->text))
         return check_transformation(s, e, err);
-    if (takes_many(e))
-        return check_many(s, e, err);
+    if (is_top_or_bottom(e))
+        return check_top_or_bottom(s, e, err);
     if (is_call(e, "percentile") || is_call(e, "sample"))
-        return check_pick(s, e, err);
+        return check_percentile_or_sample(s, e, err);
     if (is_forecast(e->text))
         return check_forecast(e, err);
     KAP_TRY(check_mix(s, err));
@@ -401,10 +403,10 @@ static enum kap_status check_grouped(const struct ql_select *s, const struct ql_
 
 static enum kap_status check_interval(const struct ql_select *s, bool grouped, struct kap_error *err)
 {
-    struct calls all = { 0 };
+    struct call_summary all = { 0 };
     for (size_t i = 0; i < s->nfields; i++) {
         count_calls(s->fields[i].expr, &all);
-        KAP_TRY(each_call(s->fields[i].expr, grouped ? check_grouped : check_ungrouped, s, err));
+        KAP_TRY(for_each_call(s->fields[i].expr, grouped ? check_grouped : check_ungrouped, s, err));
     }
     return grouped && all.n == 0 ? kap_fail(err, KAP_EINVAL, "GROUP BY requires at least one aggregate function")
                                  : KAP_OK;
@@ -423,13 +425,13 @@ static bool has_time_condition(const struct ql_expr *e)
 
 enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err)
 {
-    s->bad_mix = bad_mix(s);
+    s->mix_error = find_mix_error(s);
     KAP_TRY(check_fields(s, err));
     KAP_TRY(check_dimensions(s, err));
     KAP_TRY(check_distinct(s, err));
     for (size_t i = 0; i < s->nfields; i++)
-        KAP_TRY(each_call(s->fields[i].expr, check_call, s, err));
-    if (!is_grouped(s))
+        KAP_TRY(for_each_call(s->fields[i].expr, check_call, s, err));
+    if (!is_text_grouped_by_time(s))
         return KAP_OK;
     KAP_TRY(check_interval(s, true, err));
     return has_time_condition(s->condition)
@@ -437,10 +439,10 @@ enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err)
                : kap_fail(err, KAP_EINVAL, "aggregate functions with GROUP BY time require a WHERE time clause");
 }
 
-enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool text_counts, struct kap_error *err)
+enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool is_lenient, struct kap_error *err)
 {
-    const bool grouped = kap_influxql_grouped_by_time(q);
-    if (text_counts && (grouped || is_grouped(q->select)))
+    const bool grouped = kap_influxql_is_grouped_by_time(q);
+    if (is_lenient && (grouped || is_text_grouped_by_time(q->select)))
         return KAP_OK;
     if (check_interval(q->select, grouped, err) == KAP_OK)
         return KAP_OK;

@@ -28,7 +28,7 @@ static struct ql_expr *new_binary(struct ql_parser *p, enum ql_op op, struct ql_
 static bool expect_closing(struct ql_parser *p)
 {
     const struct ql_lexeme t = ql_next(p);
-    return t.type == QL_RPAREN || ql_unexpected(p, &t, ")");
+    return t.type == QL_RPAREN || ql_fail_unexpected(p, &t, ")");
 }
 
 struct ql_expr *ql_parse_regex(struct ql_parser *p)
@@ -55,7 +55,7 @@ struct ql_expr *ql_parse_regex_or_expr(struct ql_parser *p)
 
 /* ---- names ---- */
 
-static bool too_long(struct ql_parser *p, const struct ql_path *path)
+static bool fail_too_many_segments(struct ql_parser *p, const struct ql_path *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; i + 1 < path->n; i++)
@@ -67,23 +67,23 @@ static bool too_long(struct ql_parser *p, const struct ql_path *path)
 bool ql_parse_path(struct ql_parser *p, struct ql_path *ret)
 {
     struct ql_path path = { 0 };
-    for (char after_dot = 0; !path.open;) {
+    for (char after_dot = 0; !path.ends_with_dot;) {
         const struct ql_lexeme name = after_dot == '.' /* db..name */
                                           ? (struct ql_lexeme){ .type = QL_IDENT, .text = KAP_STR("") }
                                           : ql_next(p);
         if (name.type != QL_IDENT)
-            return ql_unexpected(p, &name, "identifier");
-        path.v = KAP_ARENA_ROOM(p->arena, path.v, path.n);
+            return ql_fail_unexpected(p, &name, "identifier");
+        path.v = KAP_ARENA_GROW(p->arena, path.v, path.n);
         path.v[path.n++] = name.text;
         const struct ql_lexeme dot = ql_peek(p);
         if (dot.type != QL_DOT || dot.space_before)
             break;
         p->lexer.pos = dot.end;
         after_dot = dot.end < p->lexer.text.n ? p->lexer.text.p[dot.end] : 0;
-        path.open = after_dot == '/' || after_dot == ':';
+        path.ends_with_dot = after_dot == '/' || after_dot == ':';
     }
     *ret = path;
-    return path.n <= QL_PATH_PARTS || too_long(p, &path);
+    return path.n <= QL_MAX_PATH_PARTS || fail_too_many_segments(p, &path);
 }
 
 /* Takes the type behind a column: "::float", "::tag". */
@@ -100,7 +100,7 @@ static struct ql_expr *parse_cast(struct ql_parser *p, struct ql_expr *column, c
     for (size_t i = 0; column->kind == QL_EXPR_VAR && t.type == QL_IDENT && i < KAP_COUNT(types); i++)
         if (kap_str_is_nocase(t.text, types[i]))
             column->cast = types[i];
-    return column->cast ? column : ql_unexpected(p, &t, expected);
+    return column->cast ? column : ql_fail_unexpected(p, &t, expected);
 }
 
 static struct ql_expr *parse_column(struct ql_parser *p)
@@ -139,13 +139,13 @@ static struct ql_expr *parse_call(struct ql_parser *p, struct kap_str name)
         struct ql_expr *arg = ql_parse_regex_or_expr(p);
         if (!arg)
             return NULL;
-        e->args = KAP_ARENA_ROOM(p->arena, e->args, e->nargs);
+        e->args = KAP_ARENA_GROW(p->arena, e->args, e->nargs);
         e->args[e->nargs++] = arg;
     } while (ql_accept(p, QL_COMMA));
     return expect_closing(p) ? e : NULL;
 }
 
-static struct ql_expr *parse_name(struct ql_parser *p)
+static struct ql_expr *parse_call_or_column(struct ql_parser *p)
 {
     const size_t from = p->lexer.pos;
     const struct ql_lexeme t = ql_next(p);
@@ -162,7 +162,7 @@ static struct ql_expr *parse_distinct(struct ql_parser *p)
         return parse_call(p, KAP_STR("distinct"));
     const struct ql_lexeme t = ql_next(p);
     if (t.type != QL_IDENT)
-        return ql_unexpected(p, &t, t.space_before ? "identifier" : "(, identifier");
+        return ql_fail_unexpected(p, &t, t.space_before ? "identifier" : "(, identifier");
     return new_expr(p, QL_EXPR_DISTINCT, t.text);
 }
 
@@ -188,7 +188,7 @@ static struct ql_expr *parse_signed(struct ql_parser *p, const struct ql_lexeme 
     const struct ql_lexeme t = ql_peek(p);
     if (t.type != QL_NUMBER && t.type != QL_INTEGER && t.type != QL_DURATION && t.type != QL_LPAREN &&
         t.type != QL_IDENT)
-        return ql_unexpected(p, sign, "identifier, string, number, bool");
+        return ql_fail_unexpected(p, sign, "identifier, string, number, bool");
     struct ql_expr *e = parse_unary(p);
     if (!e)
         return NULL;
@@ -226,7 +226,7 @@ static struct ql_expr *parse_literal(struct ql_parser *p, const struct ql_lexeme
     case QL_PARAM:
         return t->text.n == 1 ? ql_fail(p, "empty bound parameter")
                               : ql_fail(p, "missing parameter: %.*s", (int)t->text.n - 1, t->text.p + 1);
-    default: return ql_unexpected(p, t, "identifier, string, number, bool");
+    default: return ql_fail_unexpected(p, t, "identifier, string, number, bool");
     }
 }
 
@@ -241,7 +241,7 @@ static struct ql_expr *parse_unary_unlimited(struct ql_parser *p)
 {
     const struct ql_lexeme t = ql_peek(p);
     if (t.type == QL_IDENT)
-        return parse_name(p);
+        return parse_call_or_column(p);
     if (ql_is_keyword(&t, "DISTINCT"))
         return parse_distinct(p);
     p->lexer.pos = t.end;
@@ -261,7 +261,7 @@ static struct ql_expr *parse_unary_unlimited(struct ql_parser *p)
 
 static struct ql_expr *parse_unary(struct ql_parser *p)
 {
-    if (++p->depth > KAP_INFLUXQL_DEPTH) {
+    if (++p->depth > KAP_INFLUXQL_MAX_DEPTH) {
         const struct ql_lexeme t = ql_peek(p);
         return ql_fail_at(p, KAP_ELIMIT, &t, "query is nested too deeply");
     }
@@ -272,7 +272,7 @@ static struct ql_expr *parse_unary(struct ql_parser *p)
 
 /* ---- operators ---- */
 
-static int precedence(enum ql_op op)
+static int get_precedence(enum ql_op op)
 {
     switch (op) {
     case QL_OR: return 1;
@@ -289,7 +289,7 @@ static int precedence(enum ql_op op)
     }
 }
 
-static struct ql_expr *parse_operand(struct ql_parser *p, enum ql_op op)
+static struct ql_expr *parse_right_operand(struct ql_parser *p, enum ql_op op)
 {
     if (op != QL_MATCH && op != QL_NOT_MATCH)
         return parse_unary(p);
@@ -297,7 +297,7 @@ static struct ql_expr *parse_operand(struct ql_parser *p, enum ql_op op)
     if (e || p->status != KAP_OK)
         return e;
     const struct ql_lexeme t = ql_next(p);
-    return ql_unexpected(p, &t, "regex");
+    return ql_fail_unexpected(p, &t, "regex");
 }
 
 /* A new operator goes down the right edge of the tree, below all that bind more loosely. */
@@ -308,16 +308,16 @@ struct ql_expr *ql_parse_expr(struct ql_parser *p)
         const struct ql_lexeme t = ql_peek(p);
         if (t.type != QL_OPERATOR)
             return root;
-        if (++p->operators > KAP_INFLUXQL_OPERATORS)
+        if (++p->operators > KAP_INFLUXQL_MAX_OPERATORS)
             return ql_fail_at(p, KAP_ELIMIT, &t, "query has too many operators");
         p->lexer.pos = t.end;
-        struct ql_expr *right = parse_operand(p, t.op);
+        struct ql_expr *right = parse_right_operand(p, t.op);
         if (!right)
             return NULL;
-        struct ql_expr **place = &root;
-        while ((*place)->kind == QL_EXPR_BINARY && precedence((*place)->op) < precedence(t.op))
-            place = &(*place)->right;
-        *place = new_binary(p, t.op, *place, right);
+        struct ql_expr **slot = &root;
+        while ((*slot)->kind == QL_EXPR_BINARY && get_precedence((*slot)->op) < get_precedence(t.op))
+            slot = &(*slot)->right;
+        *slot = new_binary(p, t.op, *slot, right);
     }
     return NULL;
 }

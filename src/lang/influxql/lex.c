@@ -16,7 +16,7 @@ static const char *const keywords[] = {
     "WHERE",         "WITH",         "WRITE",
 };
 
-const char *ql_keyword(struct kap_str word)
+const char *ql_find_keyword(struct kap_str word)
 {
     for (size_t i = 0; i < KAP_COUNT(keywords); i++) {
         if (kap_str_is_nocase(word, keywords[i]))
@@ -35,7 +35,7 @@ const char *ql_op_text(enum ql_op op)
     return texts[op];
 }
 
-static uint8_t at(const struct ql_lexer *l, size_t pos)
+static uint8_t byte_at(const struct ql_lexer *l, size_t pos)
 {
     return pos < l->text.n ? (uint8_t)l->text.p[pos] : 0;
 }
@@ -50,33 +50,33 @@ static bool is_digit(uint8_t c)
     return c >= '0' && c <= '9';
 }
 
-static bool is_word(uint8_t c)
+static bool is_word_char(uint8_t c)
 {
     return is_letter(c) || is_digit(c) || c == '_';
 }
 
-static size_t micro(const struct ql_lexer *l, size_t pos)
+static size_t micro_sign_length(const struct ql_lexer *l, size_t pos)
 {
-    return at(l, pos) == 0xC2 && at(l, pos + 1) == 0xB5 ? 2 : 0;
+    return byte_at(l, pos) == 0xC2 && byte_at(l, pos + 1) == 0xB5 ? 2 : 0;
 }
 
-static size_t skip_white(const struct ql_lexer *l, size_t pos)
+static size_t skip_whitespace(const struct ql_lexer *l, size_t pos)
 {
-    while (at(l, pos) == ' ' || at(l, pos) == '\t' || at(l, pos) == '\n' || at(l, pos) == '\r')
+    while (byte_at(l, pos) == ' ' || byte_at(l, pos) == '\t' || byte_at(l, pos) == '\n' || byte_at(l, pos) == '\r')
         pos++;
     return pos;
 }
 
 /* White space and comments; it stops at a comment that is not closed. */
-static size_t skip_space(const struct ql_lexer *l, size_t pos)
+static size_t skip_space_and_comments(const struct ql_lexer *l, size_t pos)
 {
     for (;;) {
         const size_t from = pos;
-        pos = skip_white(l, pos);
-        if (at(l, pos) == '-' && at(l, pos + 1) == '-') {
-            while (pos < l->text.n && at(l, pos) != '\n')
+        pos = skip_whitespace(l, pos);
+        if (byte_at(l, pos) == '-' && byte_at(l, pos + 1) == '-') {
+            while (pos < l->text.n && byte_at(l, pos) != '\n')
                 pos++;
-        } else if (at(l, pos) == '/' && at(l, pos + 1) == '*') {
+        } else if (byte_at(l, pos) == '/' && byte_at(l, pos + 1) == '*') {
             const char *end = memmem(l->text.p + pos + 2, l->text.n - pos - 2, "*/", 2);
             if (!end)
                 return pos;
@@ -87,18 +87,18 @@ static size_t skip_space(const struct ql_lexer *l, size_t pos)
     }
 }
 
-static struct ql_lexeme as_token(struct ql_lexeme t, enum ql_token type, size_t width)
+static struct ql_lexeme finish_token(struct ql_lexeme t, enum ql_token type, size_t width)
 {
     t.type = type;
     t.end = t.pos + width;
     return t;
 }
 
-static struct ql_lexeme operation(struct ql_lexeme t, enum ql_op op, size_t width)
+static struct ql_lexeme finish_operator(struct ql_lexeme t, enum ql_op op, size_t width)
 {
     t.op = op;
     t.text = kap_str(ql_op_text(op));
-    return as_token(t, QL_OPERATOR, width);
+    return finish_token(t, QL_OPERATOR, width);
 }
 
 /* The text from pos to end without its backslashes, where `n` stands for a newline when `newlines`. A token
@@ -122,42 +122,43 @@ static struct kap_str unescape(const struct ql_lexer *l, size_t pos, size_t end,
 }
 
 /* Quoted with ' or ": \n, \\, \" and \' are escapes, others are errors. */
-static struct ql_lexeme quoted(const struct ql_lexer *l, struct ql_lexeme t, enum ql_token type)
+static struct ql_lexeme lex_quoted(const struct ql_lexer *l, struct ql_lexeme t, enum ql_token type)
 {
-    const uint8_t quote = at(l, t.pos);
+    const uint8_t quote = byte_at(l, t.pos);
     size_t pos = t.pos + 1;
-    for (; pos < l->text.n && at(l, pos) != '\n'; pos++) {
-        if (at(l, pos) == quote) {
+    for (; pos < l->text.n && byte_at(l, pos) != '\n'; pos++) {
+        if (byte_at(l, pos) == quote) {
             t.text = unescape(l, t.pos + 1, pos, 0, true);
-            return as_token(t, type, pos + 1 - t.pos);
+            return finish_token(t, type, pos + 1 - t.pos);
         }
-        if (at(l, pos) != '\\')
+        if (byte_at(l, pos) != '\\')
             continue;
-        const uint8_t c = at(l, ++pos);
+        const uint8_t c = byte_at(l, ++pos);
         if (c != 'n' && c != '\\' && c != '"' && c != '\'') {
             t.text = kap_strn(l->text.p + pos - 1, KAP_MIN(2, l->text.n - (pos - 1)));
             t.pos = pos;
-            return as_token(t, QL_BADESCAPE, 0);
+            return finish_token(t, QL_BADESCAPE, 0);
         }
     }
     t.text = unescape(l, t.pos + 1, pos, 0, true);
-    return as_token(t, QL_BADSTRING, pos - t.pos);
+    return finish_token(t, QL_BADSTRING, pos - t.pos);
 }
 
-static struct ql_lexeme word(const struct ql_lexer *l, struct ql_lexeme t)
+static struct ql_lexeme lex_word(const struct ql_lexer *l, struct ql_lexeme t)
 {
     size_t end = t.pos;
-    while (is_word(at(l, end)))
+    while (is_word_char(byte_at(l, end)))
         end++;
-    if (at(l, end) == '"') { /* to InfluxDB a"b" is b, and FROM"db" no FROM */
-        struct ql_lexeme name = quoted(l, (struct ql_lexeme){ .pos = end, .space_before = t.space_before }, QL_IDENT);
+    if (byte_at(l, end) == '"') { /* to InfluxDB a"b" is b, and FROM"db" no FROM */
+        struct ql_lexeme name = lex_quoted(l, (struct ql_lexeme){ .pos = end, .space_before = t.space_before },
+                                           QL_IDENT);
         if (name.type == QL_IDENT)
             name.pos = t.pos;
         return name;
     }
     t.text = kap_strn(l->text.p + t.pos, end - t.pos);
-    t = as_token(t, QL_IDENT, end - t.pos);
-    t.keyword = ql_keyword(t.text);
+    t = finish_token(t, QL_IDENT, end - t.pos);
+    t.keyword = ql_find_keyword(t.text);
     if (!t.keyword)
         return t;
     t.text = kap_str(t.keyword);
@@ -169,112 +170,112 @@ static struct ql_lexeme word(const struct ql_lexer *l, struct ql_lexeme t)
     return t;
 }
 
-static struct ql_lexeme number(const struct ql_lexer *l, struct ql_lexeme t)
+static struct ql_lexeme lex_number(const struct ql_lexer *l, struct ql_lexeme t)
 {
     size_t end = t.pos;
     enum ql_token type = QL_INTEGER;
-    while (is_digit(at(l, end)))
+    while (is_digit(byte_at(l, end)))
         end++;
     t.text = kap_strn(l->text.p + t.pos, end - t.pos);
-    if (at(l, end) == '.') {
+    if (byte_at(l, end) == '.') {
         type = QL_NUMBER;
         end++;
-        if (is_digit(at(l, end))) {
-            while (is_digit(at(l, end)))
+        if (is_digit(byte_at(l, end))) {
+            while (is_digit(byte_at(l, end)))
                 end++;
             t.text.n = end - t.pos;
         }
-    } else if (is_letter(at(l, end)) || micro(l, end)) {
+    } else if (is_letter(byte_at(l, end)) || micro_sign_length(l, end)) {
         type = QL_DURATION;
-        while (is_letter(at(l, end)) || is_digit(at(l, end)) || micro(l, end))
-            end += micro(l, end) ? 2 : 1;
+        while (is_letter(byte_at(l, end)) || is_digit(byte_at(l, end)) || micro_sign_length(l, end))
+            end += micro_sign_length(l, end) ? 2 : 1;
         t.text.n = end - t.pos;
     }
-    return as_token(t, type, end - t.pos);
+    return finish_token(t, type, end - t.pos);
 }
 
-static struct ql_lexeme illegal(const struct ql_lexer *l, struct ql_lexeme t)
+static struct ql_lexeme lex_illegal(const struct ql_lexer *l, struct ql_lexeme t)
 {
     uint32_t rune;
     size_t width = kap_utf8_decode(l->text.p + t.pos, l->text.n - t.pos, &rune);
     if (width == 0)
         width = 1;
     t.text = kap_strn(l->text.p + t.pos, width);
-    return as_token(t, QL_ILLEGAL, width);
+    return finish_token(t, QL_ILLEGAL, width);
 }
 
-static struct ql_lexeme symbol(const struct ql_lexer *l, struct ql_lexeme t)
+static struct ql_lexeme lex_symbol(const struct ql_lexer *l, struct ql_lexeme t)
 {
-    const uint8_t next = at(l, t.pos + 1);
-    switch (at(l, t.pos)) {
-    case '.': return as_token(t, QL_DOT, 1);
-    case '+': return operation(t, QL_ADD, 1);
-    case '-': return operation(t, QL_SUB, 1);
-    case '*': return operation(t, QL_MUL, 1);
-    case '/': return operation(t, QL_DIV, 1);
-    case '%': return operation(t, QL_MOD, 1);
-    case '&': return operation(t, QL_BITAND, 1);
-    case '|': return operation(t, QL_BITOR, 1);
-    case '^': return operation(t, QL_BITXOR, 1);
-    case '=': return next == '~' ? operation(t, QL_MATCH, 2) : operation(t, QL_EQ, 1);
+    const uint8_t next = byte_at(l, t.pos + 1);
+    switch (byte_at(l, t.pos)) {
+    case '.': return finish_token(t, QL_DOT, 1);
+    case '+': return finish_operator(t, QL_ADD, 1);
+    case '-': return finish_operator(t, QL_SUB, 1);
+    case '*': return finish_operator(t, QL_MUL, 1);
+    case '/': return finish_operator(t, QL_DIV, 1);
+    case '%': return finish_operator(t, QL_MOD, 1);
+    case '&': return finish_operator(t, QL_BITAND, 1);
+    case '|': return finish_operator(t, QL_BITOR, 1);
+    case '^': return finish_operator(t, QL_BITXOR, 1);
+    case '=': return next == '~' ? finish_operator(t, QL_MATCH, 2) : finish_operator(t, QL_EQ, 1);
     case '!':
         if (next == '=' || next == '~')
-            return operation(t, next == '=' ? QL_NEQ : QL_NOT_MATCH, 2);
+            return finish_operator(t, next == '=' ? QL_NEQ : QL_NOT_MATCH, 2);
         break;
-    case '>': return next == '=' ? operation(t, QL_GTE, 2) : operation(t, QL_GT, 1);
+    case '>': return next == '=' ? finish_operator(t, QL_GTE, 2) : finish_operator(t, QL_GT, 1);
     case '<':
         if (next == '>')
-            return operation(t, QL_NEQ, 2);
-        return next == '=' ? operation(t, QL_LTE, 2) : operation(t, QL_LT, 1);
-    case '(': return as_token(t, QL_LPAREN, 1);
-    case ')': return as_token(t, QL_RPAREN, 1);
-    case ',': return as_token(t, QL_COMMA, 1);
-    case ';': return as_token(t, QL_SEMICOLON, 1);
-    case ':': return next == ':' ? as_token(t, QL_DOUBLECOLON, 2) : as_token(t, QL_COLON, 1);
+            return finish_operator(t, QL_NEQ, 2);
+        return next == '=' ? finish_operator(t, QL_LTE, 2) : finish_operator(t, QL_LT, 1);
+    case '(': return finish_token(t, QL_LPAREN, 1);
+    case ')': return finish_token(t, QL_RPAREN, 1);
+    case ',': return finish_token(t, QL_COMMA, 1);
+    case ';': return finish_token(t, QL_SEMICOLON, 1);
+    case ':': return next == ':' ? finish_token(t, QL_DOUBLECOLON, 2) : finish_token(t, QL_COLON, 1);
     default: break;
     }
-    return illegal(l, t);
+    return lex_illegal(l, t);
 }
 
 struct ql_lexeme ql_lex(const struct ql_lexer *l)
 {
-    struct ql_lexeme t = { .pos = skip_space(l, l->pos) };
+    struct ql_lexeme t = { .pos = skip_space_and_comments(l, l->pos) };
     t.space_before = t.pos > l->pos;
-    const uint8_t c = at(l, t.pos);
+    const uint8_t c = byte_at(l, t.pos);
     if (t.pos >= l->text.n)
-        return as_token(t, QL_EOF, 0);
-    if (c == '/' && at(l, t.pos + 1) == '*')
-        return as_token(t, QL_ILLEGAL, l->text.n - t.pos);
+        return finish_token(t, QL_EOF, 0);
+    if (c == '/' && byte_at(l, t.pos + 1) == '*')
+        return finish_token(t, QL_ILLEGAL, l->text.n - t.pos);
     if (is_letter(c) || c == '_')
-        return word(l, t);
-    if (is_digit(c) || (c == '.' && is_digit(at(l, t.pos + 1))))
-        return number(l, t);
+        return lex_word(l, t);
+    if (is_digit(c) || (c == '.' && is_digit(byte_at(l, t.pos + 1))))
+        return lex_number(l, t);
     if (c == '"')
-        return quoted(l, t, QL_IDENT);
+        return lex_quoted(l, t, QL_IDENT);
     if (c == '\'')
-        return quoted(l, t, QL_STRING);
+        return lex_quoted(l, t, QL_STRING);
     if (c == '$') {
         size_t end = t.pos + 1;
-        while (is_word(at(l, end)))
+        while (is_word_char(byte_at(l, end)))
             end++;
         t.text = kap_strn(l->text.p + t.pos, end - t.pos);
-        return as_token(t, QL_PARAM, end - t.pos);
+        return finish_token(t, QL_PARAM, end - t.pos);
     }
-    return symbol(l, t);
+    return lex_symbol(l, t);
 }
 
 struct ql_lexeme ql_lex_regex(const struct ql_lexer *l)
 {
-    struct ql_lexeme t = { .pos = skip_white(l, l->pos), .type = QL_EOF };
-    if (at(l, t.pos) != '/')
+    struct ql_lexeme t = { .pos = skip_whitespace(l, l->pos), .type = QL_EOF };
+    if (byte_at(l, t.pos) != '/')
         return t;
-    for (size_t pos = t.pos + 1; pos < l->text.n && at(l, pos) != '\n'; pos++) {
-        if (at(l, pos) == '/') {
+    for (size_t pos = t.pos + 1; pos < l->text.n && byte_at(l, pos) != '\n'; pos++) {
+        if (byte_at(l, pos) == '/') {
             t.text = unescape(l, t.pos + 1, pos, '/', false);
-            return as_token(t, QL_REGEX, pos + 1 - t.pos);
+            return finish_token(t, QL_REGEX, pos + 1 - t.pos);
         }
-        if (at(l, pos) == '\\' && at(l, pos + 1) == '/')
+        if (byte_at(l, pos) == '\\' && byte_at(l, pos + 1) == '/')
             pos++;
     }
-    return as_token(t, QL_BADREGEX, 0);
+    return finish_token(t, QL_BADREGEX, 0);
 }

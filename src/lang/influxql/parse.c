@@ -15,7 +15,7 @@ static struct kap_str skip_statement(struct ql_parser *p)
     return kap_strn(p->lexer.text.p + from, end - from);
 }
 
-bool kap_influxql_next(struct kap_str *text, struct kap_str *ret)
+bool kap_influxql_next_statement(struct kap_str *text, struct kap_str *ret)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct ql_parser p;
@@ -31,7 +31,7 @@ bool kap_influxql_next(struct kap_str *text, struct kap_str *ret)
     return true;
 }
 
-static bool starts_statement(const struct ql_lexeme *t)
+static bool starts_other_statement(const struct ql_lexeme *t)
 {
     static const char *const words[] = {
         "ALTER", "CREATE", "DELETE", "DROP", "GRANT", "KILL", "REVOKE", "SET", "SHOW"
@@ -53,11 +53,11 @@ static bool parse_statements(struct ql_parser *p, struct ql_select **select, str
         if (t.type == QL_EOF)
             return true;
         if (!separated)
-            return ql_unexpected(p, &t, ";");
-        if (starts_statement(&t))
+            return ql_fail_unexpected(p, &t, ";");
+        if (starts_other_statement(&t))
             *other = skip_statement(p);
         else if (!ql_accept_keyword(p, "SELECT"))
-            return ql_unexpected(p, &t, "SELECT, DELETE, SHOW, CREATE, DROP, GRANT, REVOKE, ALTER, SET, KILL");
+            return ql_fail_unexpected(p, &t, "SELECT, DELETE, SHOW, CREATE, DROP, GRANT, REVOKE, ALTER, SET, KILL");
         else if (!(*select = ql_parse_select(p)))
             return false;
     }
@@ -81,8 +81,8 @@ static enum kap_status parse_query(struct ql_parser *p, struct ql_select **ret)
 enum kap_status kap_influxql_parse(struct kap_str text, struct kap_influxql **ret, struct kap_error *err)
 {
     struct kap_error scratch = { 0 };
-    if (text.n > KAP_INFLUXQL_BYTES)
-        return kap_fail(err, KAP_ELIMIT, "query has %zu bytes, more than %d", text.n, KAP_INFLUXQL_BYTES);
+    if (text.n > KAP_INFLUXQL_MAX_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "query has %zu bytes, more than %d", text.n, KAP_INFLUXQL_MAX_BYTES);
     struct kap_arena *arena = kap_arena_new();
     struct kap_influxql *q = KAP_ARENA_NEW(arena, struct kap_influxql);
     q->arena = arena;
@@ -95,7 +95,7 @@ enum kap_status kap_influxql_parse(struct kap_str text, struct kap_influxql **re
     }
     q->sources = KAP_ARENA_ARRAY(arena, struct kap_influxql_source, q->select->nsources);
     for (size_t i = 0; i < q->select->nsources; i++)
-        q->sources[i] = q->select->sources[i].at;
+        q->sources[i] = q->select->sources[i].location;
     *ret = q;
     return KAP_OK;
 }

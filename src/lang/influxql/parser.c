@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#define SHOWN_BYTES 300 /* of what was found, in messages */
+#define MAX_QUOTED_BYTES 300 /* of what was found, in messages */
 
 void ql_parser_init(struct ql_parser *p, struct kap_str text, struct kap_arena *arena, struct kap_error *err)
 {
@@ -51,37 +51,38 @@ bool ql_accept_keyword(struct ql_parser *p, const char *keyword)
 bool ql_expect_keyword(struct ql_parser *p, const char *keyword)
 {
     const struct ql_lexeme t = ql_next(p);
-    return ql_is_keyword(&t, keyword) || ql_unexpected(p, &t, keyword);
+    return ql_is_keyword(&t, keyword) || ql_fail_unexpected(p, &t, keyword);
 }
 
 /* ---- failures ---- */
 
 /* InfluxDB's scanner places what is quoted one character before it begins. */
-static bool begins_before(const struct ql_lexeme *t)
+static bool is_reported_early(const struct ql_lexeme *t)
 {
     return t->type == QL_STRING || t->type == QL_BADSTRING || t->type == QL_REGEX || t->type == QL_BADREGEX;
 }
 
 /* InfluxDB's scanner counts the end of the text as a character if it has read it before: to see whether a word or
  * white space continues, or whether a regex follows. */
-static bool counts_the_end(char last)
+static bool is_eof_counted(char last)
 {
     return isalpha((unsigned char)last) || isspace((unsigned char)last) || strchr("_\".,~", last);
 }
 
-struct ql_place ql_place(const struct ql_parser *p, const struct ql_lexeme *t)
+struct ql_position ql_locate_token(const struct ql_parser *p, const struct ql_lexeme *t)
 {
     const struct kap_str text = p->lexer.text;
-    struct ql_place at = { 1, 1 }, before = at;
+    struct ql_position at = { 1, 1 }, before = at;
     for (size_t i = 0; i < t->pos && i < text.n; i++) {
         if (((unsigned char)text.p[i] & 0xC0) == 0x80) /* characters, not bytes */
             continue;
         before = at;
-        at = text.p[i] == '\n' ? (struct ql_place){ at.line + 1, 1 } : (struct ql_place){ at.line, at.character + 1 };
+        at = text.p[i] == '\n' ? (struct ql_position){ at.line + 1, 1 }
+                               : (struct ql_position){ at.line, at.character + 1 };
     }
-    if (t->type == QL_EOF && text.n && counts_the_end(text.p[text.n - 1]))
+    if (t->type == QL_EOF && text.n && is_eof_counted(text.p[text.n - 1]))
         at.character++;
-    return begins_before(t) ? before : at;
+    return is_reported_early(t) ? before : at;
 }
 
 void *ql_fail(struct ql_parser *p, const char *fmt, ...)
@@ -96,13 +97,13 @@ void *ql_fail(struct ql_parser *p, const char *fmt, ...)
 
 void *ql_fail_at(struct ql_parser *p, enum kap_status status, const struct ql_lexeme *t, const char *message)
 {
-    const struct ql_place at = ql_place(p, t);
+    const struct ql_position at = ql_locate_token(p, t);
     if (p->status == KAP_OK)
         p->status = kap_fail(p->err, status, "%s at line %d, char %d", message, at.line, at.character);
     return NULL;
 }
 
-static struct kap_str shown(const struct ql_lexeme *t)
+static struct kap_str describe_token(const struct ql_lexeme *t)
 {
     static const char *const names[] = {
         [QL_ILLEGAL] = "ILLEGAL",
@@ -127,13 +128,13 @@ static struct kap_str shown(const struct ql_lexeme *t)
         [QL_DOT] = ".",
         [QL_KEYWORD] = "",
     };
-    return t->text.n ? kap_utf8_cut(t->text, SHOWN_BYTES) : kap_str(names[t->type]);
+    return t->text.n ? kap_utf8_cut(t->text, MAX_QUOTED_BYTES) : kap_str(names[t->type]);
 }
 
-void *ql_unexpected(struct ql_parser *p, const struct ql_lexeme *t, const char *expected)
+void *ql_fail_unexpected(struct ql_parser *p, const struct ql_lexeme *t, const char *expected)
 {
-    const struct ql_place at = ql_place(p, t);
-    const struct kap_str found = shown(t);
+    const struct ql_position at = ql_locate_token(p, t);
+    const struct kap_str found = describe_token(t);
     return ql_fail(p, "found %.*s, expected %s at line %d, char %d", KAP_STR_ARG(found), expected, at.line,
                    at.character);
 }

@@ -28,11 +28,11 @@ void *ql_fail(struct ql_parser *p, const char *fmt, ...) __attribute__((format(p
 /* "MESSAGE at line 1, char 8" */
 void *ql_fail_at(struct ql_parser *p, enum kap_status status, const struct ql_lexeme *t, const char *message);
 /* "found FRM, expected FROM at line 1, char 10" */
-void *ql_unexpected(struct ql_parser *p, const struct ql_lexeme *t, const char *expected);
-struct ql_place {
+void *ql_fail_unexpected(struct ql_parser *p, const struct ql_lexeme *t, const char *expected);
+struct ql_position {
     int line, character; /* from 1 */
 };
-struct ql_place ql_place(const struct ql_parser *p, const struct ql_lexeme *t);
+struct ql_position ql_locate_token(const struct ql_parser *p, const struct ql_lexeme *t);
 
 /* ---- expr.c; NULL: it failed ---- */
 
@@ -40,11 +40,11 @@ struct ql_expr *ql_parse_expr(struct ql_parser *p);
 struct ql_expr *ql_parse_regex(struct ql_parser *p); /* also NULL, with status OK, when none comes */
 struct ql_expr *ql_parse_regex_or_expr(struct ql_parser *p);
 
-enum { QL_PATH_PARTS = 3 };
+enum { QL_MAX_PATH_PARTS = 3 };
 struct ql_path { /* db.rp.name */
     struct kap_str *v;
-    size_t n;  /* from 1 to QL_PATH_PARTS */
-    bool open; /* it ends with a dot: a regex or :MEASUREMENT comes */
+    size_t n;           /* from 1 to QL_MAX_PATH_PARTS */
+    bool ends_with_dot; /* it ends with a dot: a regex or :MEASUREMENT comes */
 };
 bool ql_parse_path(struct ql_parser *p, struct ql_path *ret);
 

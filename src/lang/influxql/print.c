@@ -19,7 +19,7 @@ static void add_escaped(struct kap_buf *b, struct kap_str s, char quote)
 
 static bool needs_quotes(struct kap_str s)
 {
-    if (s.n == 0 || ql_keyword(s))
+    if (s.n == 0 || ql_find_keyword(s))
         return true;
     for (size_t i = 0; i < s.n; i++) {
         const char c = s.p[i];
@@ -117,23 +117,23 @@ void ql_expr_print(struct kap_buf *b, const struct ql_expr *e)
 
 static void add_source(struct kap_buf *b, const struct ql_source *s)
 {
-    if (s->at.db.n > 0) {
-        ql_ident_print(b, s->at.db);
+    if (s->location.db.n > 0) {
+        ql_ident_print(b, s->location.db);
         kap_buf_addc(b, '.');
     }
-    if (s->at.rp.n > 0)
-        ql_ident_print(b, s->at.rp);
-    if (s->at.db.n > 0 || s->at.rp.n > 0)
+    if (s->location.rp.n > 0)
+        ql_ident_print(b, s->location.rp);
+    if (s->location.db.n > 0 || s->location.rp.n > 0)
         kap_buf_addc(b, '.');
     if (s->regex)
         ql_expr_print(b, s->regex);
-    else if (s->same_name)
+    else if (s->keeps_source_name)
         kap_buf_adds(b, ":MEASUREMENT");
     else
         ql_ident_print(b, s->name);
 }
 
-static void add_bounds(struct kap_buf *b, int64_t start_ns, int64_t stop_ns)
+static void add_time_range(struct kap_buf *b, int64_t start_ns, int64_t stop_ns)
 {
     kap_buf_adds(b, "time >= '");
     kap_time_rfc3339nano(b, start_ns);
@@ -173,7 +173,7 @@ static void add_fill(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
-static void add_fields(struct kap_buf *b, const struct ql_select *s)
+static void add_leading_clauses(struct kap_buf *b, const struct ql_select *s)
 {
     kap_buf_adds(b, "SELECT ");
     for (size_t i = 0; i < s->nfields; i++) {
@@ -197,11 +197,11 @@ static void add_fields(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
-static void add_tail(struct kap_buf *b, const struct ql_select *s)
+static void add_trailing_clauses(struct kap_buf *b, const struct ql_select *s)
 {
     add_fill(b, s);
-    if (s->ordered)
-        kap_buf_addf(b, " ORDER BY %s%s", s->order_by_name ? "time " : "", s->descending ? "DESC" : "ASC");
+    if (s->has_order_by)
+        kap_buf_addf(b, " ORDER BY %s%s", s->order_names_time ? "time " : "", s->is_descending ? "DESC" : "ASC");
     if (s->limit > 0)
         kap_buf_addf(b, " LIMIT %lld", (long long)s->limit);
     if (s->offset > 0)
@@ -237,31 +237,31 @@ static void add_condition(struct kap_buf *b, const struct ql_expr *e, const int6
     }
 }
 
-static void print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, const int64_t *now_ns,
-                  struct kap_buf *out)
+static void print_query(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, const int64_t *now_ns,
+                        struct kap_buf *out)
 {
     const struct ql_select *s = q->select;
-    add_fields(out, s);
+    add_leading_clauses(out, s);
     kap_buf_adds(out, " WHERE ");
     if (s->condition) {
         add_condition(out, s->condition, now_ns);
         kap_buf_adds(out, " AND ");
     }
-    add_bounds(out, start_ns, stop_ns);
+    add_time_range(out, start_ns, stop_ns);
     for (size_t i = 0; i < q->ndims; i++) {
         kap_buf_adds(out, i == 0 ? " GROUP BY " : ", ");
         add_dim(out, q, &q->dims[i], start_ns);
     }
-    add_tail(out, s);
+    add_trailing_clauses(out, s);
 }
 
 void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out)
 {
-    print(q, start_ns, stop_ns, NULL, out);
+    print_query(q, start_ns, stop_ns, NULL, out);
 }
 
 void kap_influxql_print_at(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, int64_t now_ns,
                            struct kap_buf *out)
 {
-    print(q, start_ns, stop_ns, &now_ns, out);
+    print_query(q, start_ns, stop_ns, &now_ns, out);
 }

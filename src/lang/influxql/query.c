@@ -8,7 +8,7 @@ const struct kap_influxql_source *kap_influxql_sources(const struct kap_influxql
     return q->sources;
 }
 
-bool kap_influxql_grouped_by_time(const struct kap_influxql *q)
+bool kap_influxql_is_grouped_by_time(const struct kap_influxql *q)
 {
     for (size_t i = 0; i < q->ndims; i++) {
         if (q->dims[i].kind == KAP_INFLUXQL_TIME)
@@ -22,13 +22,13 @@ struct kap_str kap_influxql_get_zone(const struct kap_influxql *q)
     return q->select->zone;
 }
 
-bool kap_influxql_writes(const struct kap_influxql *q)
+bool kap_influxql_has_into(const struct kap_influxql *q)
 {
     return q->select->target != NULL;
 }
 
-enum kap_status kap_influxql_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
-                                      struct kap_error *err)
+enum kap_status kap_influxql_set_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
+                                          struct kap_error *err)
 {
     size_t times = 0;
     for (size_t i = 0; i < n; i++)
@@ -49,7 +49,7 @@ static bool is_count(const struct ql_expr *e)
     return e->kind == QL_EXPR_CALL && kap_str_is_nocase(e->text, "count");
 }
 
-bool kap_influxql_only_counts(const struct kap_influxql *q)
+bool kap_influxql_has_only_counts(const struct kap_influxql *q)
 {
     for (size_t i = 0; i < q->select->nfields; i++)
         if (!is_count(q->select->fields[i].expr))
@@ -57,7 +57,7 @@ bool kap_influxql_only_counts(const struct kap_influxql *q)
     return true;
 }
 
-bool kap_influxql_measurement(const struct kap_influxql *q, struct kap_str *ret)
+bool kap_influxql_get_measurement(const struct kap_influxql *q, struct kap_str *ret)
 {
     if (q->select->nsources != 1 || q->select->sources[0].regex)
         return false;
@@ -66,7 +66,7 @@ bool kap_influxql_measurement(const struct kap_influxql *q, struct kap_str *ret)
 }
 
 /* A wildcard stands for columns that only InfluxDB knows. */
-static struct kap_str name_of(const struct ql_field *f)
+static struct kap_str get_column_name(const struct ql_field *f)
 {
     const struct ql_expr *e = f->expr;
     for (size_t i = 0; e->kind == QL_EXPR_CALL && i < e->nargs; i++)
@@ -75,22 +75,22 @@ static struct kap_str name_of(const struct ql_field *f)
     return f->alias.n ? f->alias : e->kind == QL_EXPR_CALL || e->kind == QL_EXPR_VAR ? e->text : KAP_STR("");
 }
 
-bool kap_influxql_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
-                         struct kap_influxql_column *ret)
+bool kap_influxql_get_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
+                             struct kap_influxql_column *ret)
 {
     if (i >= q->select->nfields)
         return false;
     const struct ql_field *fields = q->select->fields;
-    size_t same = 0; /* InfluxDB numbers repeated names: count, count_1. Aliases take their names first. */
-    *ret = (struct kap_influxql_column){ name_of(&fields[i]), is_count(fields[i].expr) };
+    size_t duplicates = 0; /* InfluxDB numbers repeated names: count, count_1. Aliases take their names first. */
+    *ret = (struct kap_influxql_column){ get_column_name(&fields[i]), is_count(fields[i].expr) };
     for (size_t k = 0; k < q->select->nfields && ret->name.n && !fields[i].alias.n; k++)
-        same += (k < i || fields[k].alias.n) && kap_str_eq(name_of(&fields[k]), ret->name);
-    if (same)
-        ret->name = kap_str(kap_arena_printf(arena, "%.*s_%zu", KAP_STR_ARG(ret->name), same));
+        duplicates += (k < i || fields[k].alias.n) && kap_str_eq(get_column_name(&fields[k]), ret->name);
+    if (duplicates)
+        ret->name = kap_str(kap_arena_printf(arena, "%.*s_%zu", KAP_STR_ARG(ret->name), duplicates));
     return true;
 }
 
-bool kap_influxql_lost_groups(const struct kap_influxql *q)
+bool kap_influxql_drops_group_by(const struct kap_influxql *q)
 {
     return q->select->ndims > 0 && q->ndims == 0;
 }
@@ -100,7 +100,7 @@ void kap_influxql_align_group(struct kap_influxql *q)
     q->align_group = true;
 }
 
-enum kap_status kap_influxql_fill(struct kap_influxql *q, struct kap_value fill, struct kap_error *err)
+enum kap_status kap_influxql_set_fill(struct kap_influxql *q, struct kap_value fill, struct kap_error *err)
 {
     struct ql_select *s = q->select;
     switch (fill.type) {

@@ -9,16 +9,16 @@
 /* ---- fields ---- */
 
 /* The comparison or logical operator that has no place in a SELECT clause, if any. */
-static const char *misplaced_operator(const struct ql_expr *e)
+static const char *find_boolean_operator(const struct ql_expr *e)
 {
     const char *op = NULL;
     if (e->kind == QL_EXPR_BINARY && e->op >= QL_AND)
         return ql_op_text(e->op);
     for (size_t i = 0; i < e->nargs && !op; i++)
-        op = misplaced_operator(e->args[i]);
+        op = find_boolean_operator(e->args[i]);
     if (e->left && !op)
-        op = misplaced_operator(e->left);
-    return e->right && !op ? misplaced_operator(e->right) : op;
+        op = find_boolean_operator(e->left);
+    return e->right && !op ? find_boolean_operator(e->right) : op;
 }
 
 static bool parse_field(struct ql_parser *p, struct ql_field *f)
@@ -27,9 +27,9 @@ static bool parse_field(struct ql_parser *p, struct ql_field *f)
     f->expr = ql_parse_regex_or_expr(p);
     if (!f->expr)
         return false;
-    const char *op = misplaced_operator(f->expr);
+    const char *op = find_boolean_operator(f->expr);
     if (op) {
-        const struct ql_place at = ql_place(p, &first);
+        const struct ql_position at = ql_locate_token(p, &first);
         return ql_fail(
             p, "invalid operator %s in SELECT clause at line %d, char %d; operator is intended for WHERE clause", op,
             at.line, at.character);
@@ -38,13 +38,13 @@ static bool parse_field(struct ql_parser *p, struct ql_field *f)
         return true;
     const struct ql_lexeme alias = ql_next(p);
     f->alias = alias.text;
-    return alias.type == QL_IDENT || ql_unexpected(p, &alias, "identifier");
+    return alias.type == QL_IDENT || ql_fail_unexpected(p, &alias, "identifier");
 }
 
 static bool parse_fields(struct ql_parser *p, struct ql_select *s)
 {
     do {
-        s->fields = KAP_ARENA_ROOM(p->arena, s->fields, s->nfields);
+        s->fields = KAP_ARENA_GROW(p->arena, s->fields, s->nfields);
         if (!parse_field(p, &s->fields[s->nfields++]))
             return false;
     } while (ql_accept(p, QL_COMMA));
@@ -53,15 +53,15 @@ static bool parse_fields(struct ql_parser *p, struct ql_select *s)
 
 /* ---- INTO, FROM ---- */
 
-static void set_place(struct ql_source *s, const struct ql_path *path)
+static void assign_path(struct ql_source *s, const struct ql_path *path)
 {
     size_t n = path->n;
-    if (!s->regex && !s->same_name)
+    if (!s->regex && !s->keeps_source_name)
         s->name = path->v[--n];
     if (n > 0)
-        s->at.rp = path->v[n - 1];
+        s->location.rp = path->v[n - 1];
     if (n > 1)
-        s->at.db = path->v[n - 2];
+        s->location.db = path->v[n - 2];
 }
 
 static bool parse_source(struct ql_parser *p, struct ql_source *s)
@@ -72,23 +72,23 @@ static bool parse_source(struct ql_parser *p, struct ql_source *s)
     struct ql_path path;
     if (!ql_parse_path(p, &path))
         return false;
-    if (path.open && path.n < QL_PATH_PARTS)
+    if (path.ends_with_dot && path.n < QL_MAX_PATH_PARTS)
         s->regex = ql_parse_regex(p);
-    set_place(s, &path);
+    assign_path(s, &path);
     return p->status == KAP_OK;
 }
 
 static bool parse_sources(struct ql_parser *p, struct ql_select *s)
 {
     do {
-        s->sources = KAP_ARENA_ROOM(p->arena, s->sources, s->nsources);
+        s->sources = KAP_ARENA_GROW(p->arena, s->sources, s->nsources);
         if (!parse_source(p, &s->sources[s->nsources++]))
             return false;
     } while (ql_accept(p, QL_COMMA));
     return true;
 }
 
-static bool parse_target(struct ql_parser *p, struct ql_select *s)
+static bool parse_into(struct ql_parser *p, struct ql_select *s)
 {
     struct ql_path path;
     if (!ql_accept_keyword(p, "INTO"))
@@ -96,9 +96,9 @@ static bool parse_target(struct ql_parser *p, struct ql_select *s)
     if (!ql_parse_path(p, &path))
         return false;
     s->target = KAP_ARENA_NEW(p->arena, struct ql_source);
-    s->target->same_name = path.n < QL_PATH_PARTS && ql_accept(p, QL_COLON);
-    set_place(s->target, &path);
-    return !s->target->same_name || ql_expect_keyword(p, "MEASUREMENT");
+    s->target->keeps_source_name = path.n < QL_MAX_PATH_PARTS && ql_accept(p, QL_COLON);
+    assign_path(s->target, &path);
+    return !s->target->keeps_source_name || ql_expect_keyword(p, "MEASUREMENT");
 }
 
 /* ---- GROUP BY, fill() ---- */
@@ -113,14 +113,14 @@ static bool parse_dimensions(struct ql_parser *p, struct ql_select *s)
         struct ql_expr *e = ql_parse_regex_or_expr(p);
         if (!e)
             return false;
-        s->dims = KAP_ARENA_ROOM(p->arena, s->dims, s->ndims);
+        s->dims = KAP_ARENA_GROW(p->arena, s->dims, s->ndims);
         s->dims[s->ndims++] = e;
     } while (ql_accept(p, QL_COMMA));
     return true;
 }
 
 /* The argument of fill(..) or tz(..); NULL with status OK: the call does not come here. */
-static struct ql_expr *parse_option(struct ql_parser *p, const char *name, const char *wrong_count)
+static struct ql_expr *parse_option(struct ql_parser *p, const char *name, const char *count_error)
 {
     const struct ql_lexeme t = ql_peek(p);
     if (t.type != QL_IDENT || !kap_str_is_nocase(t.text, name))
@@ -130,7 +130,7 @@ static struct ql_expr *parse_option(struct ql_parser *p, const char *name, const
         return NULL;
     if (e->kind != QL_EXPR_CALL)
         return ql_fail(p, "%s must be a function call", name);
-    return e->nargs == 1 ? e->args[0] : ql_fail(p, "%s", wrong_count);
+    return e->nargs == 1 ? e->args[0] : ql_fail(p, "%s", count_error);
 }
 
 bool ql_fill_find(struct kap_str name, enum ql_fill *ret)
@@ -174,18 +174,18 @@ static bool parse_order(struct ql_parser *p, struct ql_select *s)
     if (!ql_expect_keyword(p, "BY"))
         return false;
     const struct ql_lexeme t = ql_next(p);
-    s->ordered = true;
+    s->has_order_by = true;
     if (t.type == QL_IDENT) {
         if (!kap_str_is(t.text, "time"))
             return ql_fail(p, "only ORDER BY time supported at this time");
-        s->order_by_name = true;
-        s->descending = ql_accept_keyword(p, "DESC");
-        if (!s->descending)
+        s->order_names_time = true;
+        s->is_descending = ql_accept_keyword(p, "DESC");
+        if (!s->is_descending)
             (void)ql_accept_keyword(p, "ASC");
     } else if (ql_is_keyword(&t, "ASC") || ql_is_keyword(&t, "DESC")) {
-        s->descending = ql_is_keyword(&t, "DESC");
+        s->is_descending = ql_is_keyword(&t, "DESC");
     } else {
-        return ql_unexpected(p, &t, "identifier, ASC, DESC");
+        return ql_fail_unexpected(p, &t, "identifier, ASC, DESC");
     }
     return ql_peek(p).type != QL_COMMA || ql_fail(p, "only ORDER BY time supported at this time");
 }
@@ -196,11 +196,11 @@ static bool parse_count(struct ql_parser *p, const char *keyword, int64_t *ret)
         return true;
     const struct ql_lexeme t = ql_next(p);
     if (t.type == QL_OPERATOR && t.op == QL_SUB && ql_peek(p).type == QL_INTEGER) {
-        const struct ql_place at = ql_place(p, &t);
+        const struct ql_position at = ql_locate_token(p, &t);
         return ql_fail(p, "%s must be >= 0 at line %d, char %d", keyword, at.line, at.character);
     }
     if (t.type != QL_INTEGER)
-        return ql_unexpected(p, &t, "integer");
+        return ql_fail_unexpected(p, &t, "integer");
     return (kap_str_to_i64(t.text, ret) && *ret <= INT_MAX) || ql_fail_at(p, KAP_EINVAL, &t, "unable to parse integer");
 }
 
@@ -218,7 +218,7 @@ static bool parse_zone(struct ql_parser *p, struct ql_select *s)
 struct ql_select *ql_parse_select(struct ql_parser *p)
 {
     struct ql_select *s = KAP_ARENA_NEW(p->arena, struct ql_select);
-    if (!parse_fields(p, s) || !parse_target(p, s) || !ql_expect_keyword(p, "FROM") || !parse_sources(p, s))
+    if (!parse_fields(p, s) || !parse_into(p, s) || !ql_expect_keyword(p, "FROM") || !parse_sources(p, s))
         return NULL;
     if (ql_accept_keyword(p, "WHERE") && !(s->condition = ql_parse_expr(p)))
         return NULL;

@@ -12,22 +12,22 @@ struct checker {
     int depth;
 };
 
-static enum kap_status check(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret);
+static enum kap_status check_expr(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret);
 
-static int ref_slot(struct kap_lambda *l, struct kap_str name)
+static int get_ref_slot(struct kap_lambda *l, struct kap_str name)
 {
     const struct kap_sym *sym = kap_sym(name);
     for (size_t i = 0; i < l->nrefs; i++)
         if (l->refs[i].name == sym)
             return (int)i;
     KAP_GROW(l->refs, l->refs_cap, l->nrefs + 1);
-    l->refs[l->nrefs] = (struct kap_ref){ .name = sym, .time = kap_str_is(name, "time") };
+    l->refs[l->nrefs] = (struct kap_ref){ .name = sym, .is_time = kap_str_is(name, "time") };
     return (int)l->nrefs++;
 }
 
 /* Slots of constants follow those of references, which are not all known yet: numbered from 0 here, moved by
  * shift_constants. */
-static int constant_slot(struct kap_lambda *l, struct kap_value v)
+static int add_constant(struct kap_lambda *l, struct kap_value v)
 {
     KAP_GROW(l->values, l->values_cap, l->nvalues + 1);
     l->values[l->nvalues] = v;
@@ -45,7 +45,7 @@ static enum kap_status check_literal(struct checker *ck, struct kap_lnode *n)
             KAP_TRY(kap_regex_new(n->e->regex, &re, ck->err));
         v.re = re; /* released in kap_lambda_free */
     }
-    n->slot = constant_slot(ck->l, v);
+    n->slot = add_constant(ck->l, v);
     n->const_type = (int)v.type;
     return KAP_OK;
 }
@@ -54,7 +54,7 @@ static enum kap_status check_child(struct checker *ck, const struct kap_lnode *p
                                    struct kap_lnode **ret, const char *what, int arg)
 {
     struct kap_lnode *child;
-    if (check(ck, e, &child) != KAP_OK)
+    if (check_expr(ck, e, &child) != KAP_OK)
         return arg ? kap_wrap(ck->err, "Failed to handle %d argument", arg)
                    : kap_wrap(ck->err, "Failed to handle %s", what);
     child->parent = parent;
@@ -67,7 +67,7 @@ static enum kap_status check_unary(struct checker *ck, struct kap_lnode *n)
 {
     KAP_TRY(check_child(ck, n, n->e->left, &n->left, "node", 0));
     n->const_type = n->e->op == KAP_OP_NOT ? (int)KAP_BOOL : n->left->const_type;
-    n->dynamic = n->const_type == KAP_TYPE_NONE && n->left->dynamic;
+    n->is_dynamic = n->const_type == KAP_TYPE_NONE && n->left->is_dynamic;
     return KAP_OK;
 }
 
@@ -76,20 +76,20 @@ static enum kap_status check_binary(struct checker *ck, struct kap_lnode *n)
     const enum kap_op op = n->e->op;
     KAP_TRY(check_child(ck, n, n->e->left, &n->left, "left node", 0));
     KAP_TRY(check_child(ck, n, n->e->right, &n->right, "right node", 0));
-    const struct kap_operator_rule *rule = kap_rule_find(op, n->left->const_type, n->right->const_type);
+    const struct kap_operator_rule *rule = kap_operator_rule_find(op, n->left->const_type, n->right->const_type);
     if (!kap_op_is_math(op))
         n->const_type = KAP_BOOL;
     else if (rule)
         n->const_type = (int)rule->ret;
-    n->dynamic = n->const_type == KAP_TYPE_NONE && (n->left->dynamic || n->right->dynamic);
-    if (n->left->dynamic || n->right->dynamic || rule)
+    n->is_dynamic = n->const_type == KAP_TYPE_NONE && (n->left->is_dynamic || n->right->is_dynamic);
+    if (n->left->is_dynamic || n->right->is_dynamic || rule)
         return KAP_OK;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_op_mismatch(&text, op, n->left->const_type, n->right->const_type);
+    kap_op_explain_mismatch(&text, op, n->left->const_type, n->right->const_type);
     return kap_fail(ck->err, KAP_EINVAL, "%s", kap_buf_str(&text).p);
 }
 
-static const struct kap_lambda_extra *extra_find(const struct kap_lambda_extra *extra, struct kap_str name)
+static const struct kap_lambda_extra *find_extra_function(const struct kap_lambda_extra *extra, struct kap_str name)
 {
     for (; extra && extra->name; extra++)
         if (kap_str_is(name, extra->name))
@@ -99,9 +99,9 @@ static const struct kap_lambda_extra *extra_find(const struct kap_lambda_extra *
 
 static enum kap_status check_call(struct checker *ck, struct kap_lnode *n)
 {
-    n->dynamic = true;
+    n->is_dynamic = true;
     /* Without arguments the function of the place wins over a built-in one: duration() in match expressions. */
-    n->extra = n->e->nargs == 0 ? extra_find(ck->l->extra, n->e->name) : NULL;
+    n->extra = n->e->nargs == 0 ? find_extra_function(ck->l->extra, n->e->name) : NULL;
     if (n->extra)
         ck->l->pure = false;
     else
@@ -122,8 +122,8 @@ static enum kap_status check_kind(struct checker *ck, struct kap_lnode *n)
     switch (n->e->kind) {
     case KAP_EXPR_LITERAL: return check_literal(ck, n);
     case KAP_EXPR_REFERENCE:
-        n->slot = ref_slot(ck->l, n->e->name);
-        n->dynamic = true;
+        n->slot = get_ref_slot(ck->l, n->e->name);
+        n->is_dynamic = true;
         return KAP_OK;
     case KAP_EXPR_UNARY: return check_unary(ck, n);
     case KAP_EXPR_BINARY: return check_binary(ck, n);
@@ -141,10 +141,10 @@ static enum kap_status check_kind(struct checker *ck, struct kap_lnode *n)
     return kap_fail(ck->err, KAP_EINVAL, "%s cannot be used in a lambda expression", kap_buf_str(&text).p);
 }
 
-static enum kap_status check(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret)
+static enum kap_status check_expr(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret)
 {
     if (e->kind == KAP_EXPR_LAMBDA) /* a var that holds a lambda */
-        return check(ck, e->left, ret);
+        return check_expr(ck, e->left, ret);
     struct kap_lnode *n = KAP_ARENA_NEW(ck->l->arena, struct kap_lnode);
     n->e = e;
     n->slot = -1;
@@ -179,13 +179,13 @@ static void lay_out_values(struct kap_lambda *l)
     l->refs = kap_realloc(l->refs,
                           l->nrefs * sizeof *l->refs); /* there may be thousands of tasks that nothing comes for */
     l->refs_cap = l->nrefs;
-    l->at = KAP_ARENA_ARRAY(l->arena, const struct kap_value *, l->nvalues);
+    l->value_ptrs = KAP_ARENA_ARRAY(l->arena, const struct kap_value *, l->nvalues);
     for (size_t i = 0; i < l->nvalues; i++)
-        l->at[i] = &values[i];
+        l->value_ptrs[i] = &values[i];
     shift_constants(l->root, (int)l->nrefs);
     l->names = KAP_ARENA_ARRAY(l->arena, const struct kap_sym *, l->nrefs);
     for (size_t i = 0; i < l->nrefs; i++) {
-        if (l->refs[i].time)
+        if (l->refs[i].is_time)
             l->pure = false;
         else
             l->names[l->nnames++] = l->refs[i].name;
@@ -196,14 +196,14 @@ enum kap_status kap_lambda_check(struct kap_lambda *l, struct kap_error *err)
 {
     struct kap_error own = { 0 };
     struct checker ck = { .l = l, .err = err ? err : &own };
-    KAP_TRY(check(&ck, l->expr, &l->root));
+    KAP_TRY(check_expr(&ck, l->expr, &l->root));
     lay_out_values(l);
     return KAP_OK;
 }
 
 /* --- text of a node in messages, as the reference prints it --- */
 
-static void literal_text(struct kap_buf *b, const struct kap_expr *e)
+static void format_literal(struct kap_buf *b, const struct kap_expr *e)
 {
     switch (e->value.type) {
     case KAP_FLOAT: kap_number_format(b, e->value.f, 'g', -1); return;
@@ -217,32 +217,32 @@ static void literal_text(struct kap_buf *b, const struct kap_expr *e)
     }
 }
 
-void kap_lnode_text(struct kap_buf *b, const struct kap_lnode *n)
+void kap_lnode_format(struct kap_buf *b, const struct kap_lnode *n)
 {
     const struct kap_expr *e = n->e;
     if (e->kind == KAP_EXPR_LITERAL) {
-        literal_text(b, e);
+        format_literal(b, e);
     } else if (e->kind == KAP_EXPR_REFERENCE) {
         kap_buf_addf(b, "\"%.*s\"", KAP_STR_ARG(e->name));
     } else if (e->kind == KAP_EXPR_UNARY) {
         kap_buf_adds(b, kap_op_text(e->op));
-        kap_lnode_text(b, n->left);
+        kap_lnode_format(b, n->left);
     } else if (e->kind == KAP_EXPR_BINARY) {
-        kap_lnode_text(b, n->left);
+        kap_lnode_format(b, n->left);
         kap_buf_addf(b, " %s ", kap_op_text(e->op));
-        kap_lnode_text(b, n->right);
+        kap_lnode_format(b, n->right);
     } else {
         kap_buf_addf(b, "%.*s(", KAP_STR_ARG(e->name));
         for (size_t i = 0; i < n->nargs; i++) {
             if (i > 0)
                 kap_buf_adds(b, ", ");
-            kap_lnode_text(b, n->args[i]);
+            kap_lnode_format(b, n->args[i]);
         }
         kap_buf_addc(b, ')');
     }
 }
 
-void kap_lnode_context(struct kap_buf *b, const struct kap_lnode *n)
+void kap_lnode_add_error_prefix(struct kap_buf *b, const struct kap_lnode *n)
 {
     int args[KAP_LAMBDA_DEPTH];
     int count = 0;

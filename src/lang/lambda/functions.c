@@ -20,7 +20,7 @@ static bool fail(struct kap_error *err, const char *text)
     return false;
 }
 
-static struct kap_str scratch_str(struct kap_run *r, const struct kap_buf *b)
+static struct kap_str copy_to_scratch(struct kap_run *r, const struct kap_buf *b)
 {
     return kap_arena_str(r->env->scratch, kap_buf_str(b));
 }
@@ -76,7 +76,7 @@ static struct kap_str drop_plus(struct kap_str s)
     return plus ? kap_strn(s.p + 1, s.n - 1) : s;
 }
 
-static bool only_digits(struct kap_str s)
+static bool is_integer_text(struct kap_str s)
 {
     size_t i = s.n > 1 && (s.p[0] == '-' || s.p[0] == '+');
     if (i == s.n)
@@ -98,7 +98,7 @@ FN(fn_int)
         i = a[0].b;
     else if (!kap_str_to_i64(drop_plus(a[0].s), &i))
         return kap_fail(err, KAP_EINVAL, "strconv.ParseInt: parsing \"%.*s\": %s", KAP_STR_ARG(a[0].s),
-                        only_digits(a[0].s) ? "value out of range" : "invalid syntax") == KAP_OK;
+                        is_integer_text(a[0].s) ? "value out of range" : "invalid syntax") == KAP_OK;
     *ret = kap_value_i(i);
     return true;
 }
@@ -134,7 +134,7 @@ FN(fn_string)
         kap_duration_format_influx(&b, a[0].i);
     else
         kap_buf_adds(&b, a[0].b ? "true" : "false");
-    *ret = kap_value_s(scratch_str(r, &b));
+    *ret = kap_value_s(copy_to_scratch(r, &b));
     return true;
 }
 
@@ -224,22 +224,22 @@ FN(fn_pow10)
 }
 
 /* Orders beyond these are 0 (jn) or -Inf (yn) for every argument that is not huge, and would take long to compute. */
-#define ORDER_MAX 100000
+#define MAX_BESSEL_ORDER 100000
 
-static int order(int64_t n)
+static int clamp_bessel_order(int64_t n)
 {
-    return (int)KAP_MAX(KAP_MIN(n, ORDER_MAX), -ORDER_MAX);
+    return (int)KAP_MAX(KAP_MIN(n, MAX_BESSEL_ORDER), -MAX_BESSEL_ORDER);
 }
 
 FN(fn_jn)
 {
-    *ret = kap_value_f(jn(order(a[0].i), a[1].f));
+    *ret = kap_value_f(jn(clamp_bessel_order(a[0].i), a[1].f));
     return true;
 }
 
 FN(fn_yn)
 {
-    *ret = kap_value_f(a[1].f < 0 ? NAN : yn(order(a[0].i), a[1].f));
+    *ret = kap_value_f(a[1].f < 0 ? NAN : yn(clamp_bessel_order(a[0].i), a[1].f));
     return true;
 }
 
@@ -303,7 +303,7 @@ FN(fn_human_bytes)
         const double value = floor((double)bytes / pow(1000, power) * 10 + 0.5) / 10;
         kap_buf_addf(&b, value < 10 ? "%.1f %s" : "%.0f %s", value, units[(size_t)power]);
     }
-    *ret = kap_value_s(scratch_str(r, &b));
+    *ret = kap_value_s(copy_to_scratch(r, &b));
     return true;
 }
 
@@ -474,16 +474,17 @@ const struct kap_lambda_fn kap_lambda_fns[] = {
     { "year", TIME, "t:i", "Year.", fn_year, NULL, 0 },
     { "now", TIME, ":t", "The time of evaluation, not of the data.", fn_now, NULL, KAP_FN_IMPURE },
 
-    { "isPresent", MISC, "m:b b:b s:b i:b f:b", "Whether the field or tag exists.", fn_is_present, NULL, KAP_FN_SURE },
+    { "isPresent", MISC, "m:b b:b s:b i:b f:b", "Whether the field or tag exists.", fn_is_present, NULL,
+      KAP_FN_NEVER_FAILS },
     { "if", MISC, "bff:f bii:i bss:s bbb:b brr:r btt:t bdd:d",
       "The second if the first holds, else the third. Both are evaluated.", fn_if, NULL, KAP_FN_CHOICE },
     { "humanBytes", MISC, "f:s i:s", "A number of bytes in powers of 1000: '83 MB'.", fn_human_bytes, NULL, 0 },
 
-    { "count", STATE, ":i", "How often it was evaluated.", fn_count, NULL, KAP_FN_STATE | KAP_FN_SURE,
+    { "count", STATE, ":i", "How often it was evaluated.", fn_count, NULL, KAP_FN_STATE | KAP_FN_NEVER_FAILS,
       .step = count_step },
     { "sigma", STATE, "f:f", "Standard deviations between the value and the running mean.", fn_sigma, NULL,
-      KAP_FN_STATE | KAP_FN_SURE, .step = sigma_step },
-    { "spread", STATE, "f:f", "Range of all values so far.", fn_spread, NULL, KAP_FN_STATE | KAP_FN_SURE,
+      KAP_FN_STATE | KAP_FN_NEVER_FAILS, .step = sigma_step },
+    { "spread", STATE, "f:f", "Range of all values so far.", fn_spread, NULL, KAP_FN_STATE | KAP_FN_NEVER_FAILS,
       .step = spread_step },
     { "rand", STATE, ":i i:i", "A random number, below n if given; the same sequence in every copy of a task.", fn_rand,
       NULL, KAP_FN_STATE },

@@ -15,10 +15,10 @@ typedef bool (*kap_lambda_call_fn)(struct kap_run *r, const struct kap_value *ar
                                    struct kap_error *err);
 
 enum kap_lambda_fn_flags {
-    KAP_FN_STATE = 1,  /* keeps state per expression and group */
-    KAP_FN_IMPURE = 2, /* depends on more than its arguments */
-    KAP_FN_CHOICE = 4, /* the second argument if the first holds, else the third */
-    KAP_FN_SURE = 8,   /* never fails; nor do those with `math` or `math2` */
+    KAP_FN_STATE = 1,       /* keeps state per expression and group */
+    KAP_FN_IMPURE = 2,      /* depends on more than its arguments */
+    KAP_FN_CHOICE = 4,      /* the second argument if the first holds, else the third */
+    KAP_FN_NEVER_FAILS = 8, /* never fails; nor do those with `math` or `math2` */
 };
 
 struct kap_lambda_fn {

@@ -9,7 +9,7 @@
 #include <wctype.h>
 
 #define RUNE_ERROR 0xfffd
-#define RESULT_BYTES ((size_t)16 * 1024 * 1024) /* strReplace can multiply */
+#define MAX_RESULT_BYTES ((size_t)16 * 1024 * 1024) /* strReplace can multiply */
 
 static size_t rune_at(const char *p, size_t n, uint32_t *ret)
 {
@@ -147,13 +147,13 @@ static locale_t unicode_locale(void)
 static uint32_t change_case(uint32_t rune, bool upper)
 {
     if (rune < 0x80) {
-        const bool other = upper ? rune >= 'a' && rune <= 'z' : rune >= 'A' && rune <= 'Z';
-        return other ? rune ^ 0x20 : rune;
+        const bool has_other_case = upper ? rune >= 'a' && rune <= 'z' : rune >= 'A' && rune <= 'Z';
+        return has_other_case ? rune ^ 0x20 : rune;
     }
     return (uint32_t)(upper ? towupper_l(rune, unicode_locale()) : towlower_l(rune, unicode_locale()));
 }
 
-static struct kap_str with_case(struct kap_run *r, struct kap_str s, bool upper)
+static struct kap_str convert_case(struct kap_run *r, struct kap_str s, bool upper)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     uint32_t rune;
@@ -186,8 +186,8 @@ DEFINE(str_index_any, kap_value_i(index_any(A, B)))
 DEFINE(str_last_index, kap_value_i(last_index_of(A, B)))
 DEFINE(str_last_index_any, kap_value_i(last_index_any(A, B)))
 DEFINE(str_length, kap_value_i((int64_t)A.n))
-DEFINE(str_to_lower, kap_value_s(with_case(r, A, false)))
-DEFINE(str_to_upper, kap_value_s(with_case(r, A, true)))
+DEFINE(str_to_lower, kap_value_s(convert_case(r, A, false)))
+DEFINE(str_to_upper, kap_value_s(convert_case(r, A, true)))
 DEFINE(str_trim, kap_value_s(trim_right(trim_left(A, B), B)))
 DEFINE(str_trim_left, kap_value_s(trim_left(A, B)))
 DEFINE(str_trim_right, kap_value_s(trim_right(A, B)))
@@ -220,7 +220,7 @@ KAP_STRING_FN(str_substring)
 }
 
 /* An empty `part` stands before each character and at the end. */
-static void replace(struct kap_buf *b, struct kap_str s, struct kap_str part, struct kap_str with, int64_t times)
+static void replace_parts(struct kap_buf *b, struct kap_str s, struct kap_str part, struct kap_str with, int64_t times)
 {
     size_t from = 0;
     for (int64_t i = 0; i < times; i++) {
@@ -247,10 +247,10 @@ KAP_STRING_FN(str_replace)
         *ret = args[0];
         return true;
     }
-    KAP_AUTO_BUF struct kap_buf b = { .max = RESULT_BYTES };
-    replace(&b, A, B, args[2].s, times);
+    KAP_AUTO_BUF struct kap_buf b = { .max = MAX_RESULT_BYTES };
+    replace_parts(&b, A, B, args[2].s, times);
     if (b.failed) {
-        kap_fail(err, KAP_ELIMIT, "the result of strReplace is longer than %zu bytes", RESULT_BYTES);
+        kap_fail(err, KAP_ELIMIT, "the result of strReplace is longer than %zu bytes", MAX_RESULT_BYTES);
         return false;
     }
     *ret = kap_value_s(kap_arena_str(r->env->scratch, kap_buf_str(&b)));
@@ -259,11 +259,11 @@ KAP_STRING_FN(str_replace)
 
 KAP_STRING_FN(regex_replace)
 {
-    KAP_AUTO_BUF struct kap_buf b = { .max = RESULT_BYTES };
+    KAP_AUTO_BUF struct kap_buf b = { .max = MAX_RESULT_BYTES };
     if (kap_regex_replace(args[0].re, B, args[2].s, &b, err) != KAP_OK)
         return false;
     if (b.failed) {
-        kap_fail(err, KAP_ELIMIT, "the result of regexReplace is longer than %zu bytes", RESULT_BYTES);
+        kap_fail(err, KAP_ELIMIT, "the result of regexReplace is longer than %zu bytes", MAX_RESULT_BYTES);
         return false;
     }
     *ret = kap_value_s(kap_arena_str(r->env->scratch, kap_buf_str(&b)));

@@ -29,13 +29,13 @@ struct kap_lnode {
     const struct kap_lambda_extra *extra;
     int slot;       /* in kap_lambda.values: references and constants; else -1 */
     int const_type; /* known without data; KAP_TYPE_NONE: depends on them */
-    bool dynamic;
+    bool is_dynamic;
 };
 
 struct kap_ref {
     const struct kap_sym *name;
-    bool time;
-    uint32_t field_hint, made_hint, tag_hint; /* where it was the last time */
+    bool is_time;
+    uint32_t field_hint, extra_field_hint, tag_hint; /* where it was the last time */
 };
 
 struct kap_lambda_state {
@@ -79,7 +79,7 @@ struct kap_code {
 typedef uint32_t kap_rows_op(const struct kap_rows *r, uint32_t n, const union kap_cell *a, const union kap_cell *b,
                              union kap_cell *ret);
 
-/* One operator on one pair of types; kap_rules() has all that exist. */
+/* One operator on one pair of types; kap_operator_rules() has all that exist. */
 struct kap_operator_rule {
     enum kap_op op;
     enum kap_type left, right, ret;
@@ -109,7 +109,7 @@ struct kap_lambda {
     size_t nnames;
     struct kap_value *values; /* nrefs, for those that are no fields; then the constants */
     size_t nvalues, values_cap;
-    const struct kap_value **at; /* where each value is: a field is read in its place */
+    const struct kap_value **value_ptrs; /* where each value is: a field is read in its place */
     bool stateful, pure;
     uint64_t hash;
     struct kap_spec specs[KAP_LAMBDA_SPECS];
@@ -119,24 +119,24 @@ struct kap_lambda {
 
 /* check.c */
 enum kap_status kap_lambda_check(struct kap_lambda *l, struct kap_error *err);
-void kap_lnode_text(struct kap_buf *b, const struct kap_lnode *n);
+void kap_lnode_format(struct kap_buf *b, const struct kap_lnode *n);
 /* operators.c: NULL: no such operator on these types */
-const struct kap_operator_rule *kap_rule_find(enum kap_op op, int left, int right);
-const struct kap_operator_rule *kap_rules(size_t *n); /* all, for the documentation */
+const struct kap_operator_rule *kap_operator_rule_find(enum kap_op op, int left, int right);
+const struct kap_operator_rule *kap_operator_rules(size_t *n); /* all, for the documentation */
 bool kap_op_is_math(enum kap_op op);
 bool kap_op_is_logical(enum kap_op op);
-void kap_op_mismatch(struct kap_buf *b, enum kap_op op, int left, int right);
+void kap_op_explain_mismatch(struct kap_buf *b, enum kap_op op, int left, int right);
 /* specialise.c: fills spec for spec->types */
 void kap_lambda_specialise(const struct kap_lambda *l, struct kap_spec *spec);
 /* lambda.c: takes the code for the types that the values at l->at have; makes it where there is none. */
-void kap_lambda_change_spec(struct kap_lambda *l);
+void kap_lambda_select_spec(struct kap_lambda *l);
 /* rows.c: fills what is said of the code as a whole */
-void kap_spec_look(struct kap_spec *spec);
+void kap_spec_analyse(struct kap_spec *spec);
 /* Text that says why a value of this type is no boolean, as `n` would. */
-void kap_lnode_not_bool(struct kap_buf *b, const struct kap_lnode *n, int type);
+void kap_lnode_explain_not_bool(struct kap_buf *b, const struct kap_lnode *n, int type);
 /* Fails the run at node `n`: "Failed to handle 1 argument: .." in front for each call around it. */
 void kap_run_fail(struct kap_run *r, const struct kap_lnode *n, enum kap_status status, const char *text);
-void kap_lnode_context(struct kap_buf *b, const struct kap_lnode *n);
+void kap_lnode_add_error_prefix(struct kap_buf *b, const struct kap_lnode *n);
 /* functions.c: evaluates arguments, then calls */
 struct kap_value kap_code_call(const struct kap_code *c, struct kap_run *r);
 

@@ -9,19 +9,19 @@
 
 /* --- life --- */
 
-static bool too_deep(const struct kap_expr *e, int depth)
+static bool is_too_deep(const struct kap_expr *e, int depth)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return e && depth > KAP_LAMBDA_DEPTH;
-    if (depth > KAP_LAMBDA_DEPTH || too_deep(e->left, depth + 1) || too_deep(e->right, depth + 1))
+    if (depth > KAP_LAMBDA_DEPTH || is_too_deep(e->left, depth + 1) || is_too_deep(e->right, depth + 1))
         return true;
     for (size_t i = 0; i < e->nargs; i++)
-        if (too_deep(e->args[i], depth + 1))
+        if (is_too_deep(e->args[i], depth + 1))
             return true;
     return false;
 }
 
-static uint64_t expr_hash(const struct kap_expr *e)
+static uint64_t hash_expr(const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_expr_format(&text, e);
@@ -31,7 +31,7 @@ static uint64_t expr_hash(const struct kap_expr *e)
 static enum kap_status compile(const struct kap_expr *e, bool copy, const struct kap_lambda_extra *extra,
                                struct kap_lambda **ret, struct kap_error *err)
 {
-    if (too_deep(e, 0))
+    if (is_too_deep(e, 0))
         return kap_fail(err, KAP_ELIMIT, "expression nests deeper than %d levels", KAP_LAMBDA_DEPTH);
     struct kap_lambda *l = KAP_NEW(struct kap_lambda);
     l->arena = kap_arena_new_small();
@@ -39,7 +39,7 @@ static enum kap_status compile(const struct kap_expr *e, bool copy, const struct
     l->extra = extra;
     l->pure = true;
     l->spec = l->specs;
-    l->hash = expr_hash(l->expr);
+    l->hash = hash_expr(l->expr);
     const enum kap_status status = kap_lambda_check(l, err);
     if (status != KAP_OK) {
         kap_lambda_free(l);
@@ -156,7 +156,7 @@ enum kap_status kap_lambda_state_load(struct kap_lambda_state *s, struct kap_str
 
 /* --- evaluation --- */
 
-static inline bool is_at(const struct kap_field *v, size_t n, uint32_t at, const struct kap_sym *name)
+static inline bool is_field_at(const struct kap_field *v, size_t n, uint32_t at, const struct kap_sym *name)
 {
     return at < n && v[at].key == name;
 }
@@ -168,20 +168,20 @@ static const struct kap_value *search_field(struct kap_ref *ref, const struct ka
             ref->field_hint = (uint32_t)i;
             return &env->fields[i].v;
         }
-    for (size_t i = env->nmade; i-- > 0;)
-        if (env->made[i].key == ref->name) {
-            ref->made_hint = (uint32_t)i;
-            return &env->made[i].v;
+    for (size_t i = env->nextra_fields; i-- > 0;)
+        if (env->extra_fields[i].key == ref->name) {
+            ref->extra_field_hint = (uint32_t)i;
+            return &env->extra_fields[i].v;
         }
     return NULL;
 }
 
 static inline const struct kap_value *find_field(struct kap_ref *ref, const struct kap_lambda_env *env)
 {
-    if (is_at(env->fields, env->nfields, ref->field_hint, ref->name))
+    if (is_field_at(env->fields, env->nfields, ref->field_hint, ref->name))
         return &env->fields[ref->field_hint].v;
-    if (is_at(env->made, env->nmade, ref->made_hint, ref->name))
-        return &env->made[ref->made_hint].v;
+    if (is_field_at(env->extra_fields, env->nextra_fields, ref->extra_field_hint, ref->name))
+        return &env->extra_fields[ref->extra_field_hint].v;
     return search_field(ref, env);
 }
 
@@ -208,38 +208,38 @@ static const struct kap_str *find_tag(struct kap_ref *ref, const struct kap_tags
 }
 
 /* The value of a reference that is no field. */
-static void set_other(struct kap_value *value, struct kap_ref *ref, const struct kap_lambda_env *env)
+static void set_non_field_value(struct kap_value *value, struct kap_ref *ref, const struct kap_lambda_env *env)
 {
-    const struct kap_str *tag = ref->time ? NULL : find_tag(ref, env->tags);
-    value->type = ref->time ? KAP_TIME : tag ? KAP_STRING : KAP_MISSING;
+    const struct kap_str *tag = ref->is_time ? NULL : find_tag(ref, env->tags);
+    value->type = ref->is_time ? KAP_TIME : tag ? KAP_STRING : KAP_MISSING;
     if (tag)
         value->s = *tag;
-    else if (ref->time)
+    else if (ref->is_time)
         value->i = env->time_ns;
 }
 
 /* Finds the values of all references; *same: their types are those of the last time. */
-static enum kap_status resolve(struct kap_lambda *l, const struct kap_lambda_env *env, bool *same,
-                               struct kap_error *err)
+static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambda_env *env, bool *has_same_types,
+                                    struct kap_error *err)
 {
     const int8_t *types = l->spec->types;
     bool fits = types != NULL;
     for (size_t i = 0; i < l->nrefs; i++) {
         struct kap_ref *const ref = &l->refs[i];
-        const struct kap_value *value = ref->time ? NULL : find_field(ref, env);
+        const struct kap_value *value = ref->is_time ? NULL : find_field(ref, env);
         if (value) {
-            if (!env->distinct && is_tag(env->tags, ref->name))
+            if (!env->has_distinct_names && is_tag(env->tags, ref->name))
                 return kap_fail(err, KAP_EINVAL, "cannot have field and tags with same name \"%s\"", ref->name->s);
             if (value->type == KAP_MISSING) /* a null that a join has filled in: not even isPresent() takes it */
                 return kap_fail(err, KAP_EINVAL, "reference \"%s\" is null", ref->name->s);
         } else {
-            set_other(&l->values[i], ref, env);
+            set_non_field_value(&l->values[i], ref, env);
             value = &l->values[i];
         }
-        l->at[i] = value;
+        l->value_ptrs[i] = value;
         fits = fits && (int)value->type == types[i];
     }
-    *same = fits;
+    *has_same_types = fits;
     return KAP_OK;
 }
 
@@ -248,7 +248,7 @@ static inline bool spec_fits(const struct kap_lambda *l, const struct kap_spec *
     if (!spec->types)
         return false;
     for (size_t i = 0; i < l->nrefs; i++)
-        if ((int)l->at[i]->type != spec->types[i])
+        if ((int)l->value_ptrs[i]->type != spec->types[i])
             return false;
     return true;
 }
@@ -263,11 +263,11 @@ static void new_spec(struct kap_lambda *l)
         spec->arena = kap_arena_new_small();
     }
     for (size_t i = 0; i < l->nrefs; i++)
-        spec->types[i] = (int8_t)l->at[i]->type;
+        spec->types[i] = (int8_t)l->value_ptrs[i]->type;
     kap_lambda_specialise(l, spec);
 }
 
-void kap_lambda_change_spec(struct kap_lambda *l)
+void kap_lambda_select_spec(struct kap_lambda *l)
 {
     for (unsigned i = 0; i < KAP_LAMBDA_SPECS; i++)
         if (spec_fits(l, &l->specs[i])) {
@@ -277,14 +277,14 @@ void kap_lambda_change_spec(struct kap_lambda *l)
     new_spec(l);
 }
 
-static inline enum kap_status prepare(struct kap_lambda *l, struct kap_lambda_state *s,
-                                      const struct kap_lambda_env *env, const struct kap_spec **ret,
-                                      struct kap_error *err)
+static inline enum kap_status prepare_evaluation(struct kap_lambda *l, struct kap_lambda_state *s,
+                                                 const struct kap_lambda_env *env, const struct kap_spec **ret,
+                                                 struct kap_error *err)
 {
-    bool same = false;
-    KAP_TRY(resolve(l, env, &same, err));
-    if (!same)
-        kap_lambda_change_spec(l);
+    bool has_same_types = false;
+    KAP_TRY(look_up_refs(l, env, &has_same_types, err));
+    if (!has_same_types)
+        kap_lambda_select_spec(l);
     const struct kap_spec *spec = l->spec;
     if (!spec->root)
         return kap_fail(err, KAP_EINVAL, "%s", spec->error);
@@ -295,7 +295,7 @@ static inline enum kap_status prepare(struct kap_lambda *l, struct kap_lambda_st
 }
 
 /* Results that no field can hold. */
-static enum kap_status not_a_value(const struct kap_lnode *n, enum kap_type type, struct kap_error *err)
+static enum kap_status fail_invalid_result(const struct kap_lnode *n, enum kap_type type, struct kap_error *err)
 {
     if (type != KAP_MISSING)
         return kap_fail(err, KAP_EINVAL, "expression returned unexpected type %s", kap_type_name(type));
@@ -310,8 +310,8 @@ enum kap_status kap_lambda_eval(struct kap_lambda *l, struct kap_lambda_state *s
                                 struct kap_value *ret, struct kap_error *err)
 {
     const struct kap_spec *spec = NULL;
-    KAP_TRY(prepare(l, s, env, &spec, err));
-    struct kap_run r = { .values = l->at, .env = env, .state = s, .err = err };
+    KAP_TRY(prepare_evaluation(l, s, env, &spec, err));
+    struct kap_run r = { .values = l->value_ptrs, .env = env, .state = s, .err = err };
     if (spec->type == KAP_FLOAT) {
         const double f = kap_code_f(spec->root, &r);
         if (r.status == KAP_OK) {
@@ -321,7 +321,7 @@ enum kap_status kap_lambda_eval(struct kap_lambda *l, struct kap_lambda_state *s
         return r.status;
     }
     if (spec->type == KAP_MISSING || spec->type == KAP_TIME || spec->type == KAP_REGEX)
-        return not_a_value(l->root, spec->type, err);
+        return fail_invalid_result(l->root, spec->type, err);
     const struct kap_value v = kap_code_value(spec->root, &r);
     if (r.status == KAP_OK)
         kap_value_set(ret, &v);
@@ -332,13 +332,13 @@ enum kap_status kap_lambda_eval_bool(struct kap_lambda *l, struct kap_lambda_sta
                                      bool *ret, struct kap_error *err)
 {
     const struct kap_spec *spec = NULL;
-    KAP_TRY(prepare(l, s, env, &spec, err));
+    KAP_TRY(prepare_evaluation(l, s, env, &spec, err));
     if (spec->type != KAP_BOOL) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        kap_lnode_not_bool(&text, l->root, (int)spec->type);
+        kap_lnode_explain_not_bool(&text, l->root, (int)spec->type);
         return kap_fail(err, KAP_EINVAL, "%s", kap_buf_str(&text).p);
     }
-    struct kap_run r = { .values = l->at, .env = env, .state = s, .err = err };
+    struct kap_run r = { .values = l->value_ptrs, .env = env, .state = s, .err = err };
     const bool b = kap_code_b(spec->root, &r);
     if (r.status == KAP_OK)
         *ret = b;

@@ -18,10 +18,11 @@ struct kap_lambda_state;
 struct kap_lambda_env {
     const struct kap_field *fields;
     size_t nfields;
-    const struct kap_field *made; /* more fields, of other names; of equal ones the last counts; NULL keys do not */
-    size_t nmade;
+    const struct kap_field
+        *extra_fields; /* more fields, of other names; of equal ones the last counts; NULL keys do not */
+    size_t nextra_fields;
     const struct kap_tags *tags;
-    bool distinct; /* the caller has seen to it that no tag has the name of a field that is read */
+    bool has_distinct_names; /* the caller has seen to it that no tag has the name of a field that is read */
     int64_t time_ns;
     const struct kap_clock *clock; /* for now(); NULL: it is always the epoch */
     struct kap_arena *scratch;     /* results that are strings live here */
@@ -80,7 +81,7 @@ struct kap_lambda_rows {
     enum kap_type type; /* of the results */
     bool may_fail;      /* for some points; a state must not move on for what is evaluated again */
 };
-bool kap_lambda_rows_type(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret);
+bool kap_lambda_prepare_rows(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret);
 /* Then for the same rows: a column of results. `states` has one for each of the r->n points, NULL: it keeps none. Returns the
  * number of points before the first that it fails for. */
 uint32_t kap_lambda_rows_eval(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_state *const *states,

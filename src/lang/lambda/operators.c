@@ -68,12 +68,12 @@ COMPARE(fi, F, N)
 COMPARE(if, N, F)
 
 /* Most comparisons are decided by the length or the first byte. */
-static inline bool same_text(struct kap_str x, struct kap_str y)
+static inline bool are_strings_equal(struct kap_str x, struct kap_str y)
 {
     return x.n == y.n && (x.n == 0 || (x.p[0] == y.p[0] && (x.n == 1 || memcmp(x.p, y.p, x.n) == 0)));
 }
-BINARY(eq_ss, B, S, S, same_text(x, y))
-BINARY(ne_ss, B, S, S, !same_text(x, y))
+BINARY(eq_ss, B, S, S, are_strings_equal(x, y))
+BINARY(ne_ss, B, S, S, !are_strings_equal(x, y))
 BINARY(lt_ss, B, S, S, kap_str_cmp(x, y) < 0)
 BINARY(le_ss, B, S, S, kap_str_cmp(x, y) <= 0)
 BINARY(gt_ss, B, S, S, kap_str_cmp(x, y) > 0)
@@ -94,7 +94,7 @@ BINARY(mul_if, I, I, F, kap_float_to_int((double)x *y))
 BINARY(mul_fi, I, F, I, kap_float_to_int(x *(double)y))
 BINARY(div_if, I, I, F, kap_float_to_int((double)x / y))
 
-static int64_t divide_by_zero(struct kap_run *r)
+static int64_t fail_division_by_zero(struct kap_run *r)
 {
     if (r->status == KAP_OK)
         r->status = kap_fail(r->err, KAP_EINVAL, "runtime error: integer divide by zero");
@@ -102,7 +102,7 @@ static int64_t divide_by_zero(struct kap_run *r)
 }
 
 /* Many processors divide numbers of 32 bits faster than those of 64 bits. */
-static inline bool are_small(int64_t x, int64_t y)
+static inline bool fit_in_32_bits(int64_t x, int64_t y)
 {
     return ((uint64_t)x | (uint64_t)y) <= UINT32_MAX;
 }
@@ -110,13 +110,13 @@ static inline bool are_small(int64_t x, int64_t y)
 /* The divisor is not 0. */
 static inline int64_t quotient(int64_t x, int64_t y)
 {
-    if (are_small(x, y))
+    if (fit_in_32_bits(x, y))
         return (uint32_t)x / (uint32_t)y;
     return y == -1 ? (int64_t)(0 - (uint64_t)x) : x / y;
 }
 static inline int64_t remainder_of(int64_t x, int64_t y)
 {
-    if (are_small(x, y))
+    if (fit_in_32_bits(x, y))
         return (uint32_t)x % (uint32_t)y;
     return y == -1 ? 0 : x % y;
 }
@@ -126,7 +126,7 @@ static inline int64_t remainder_of(int64_t x, int64_t y)
     { \
         const int64_t x = kap_code_i(c->left, r); \
         const int64_t y = kap_code_i(c->right, r); \
-        return y == 0 ? divide_by_zero(r) : function(x, y); \
+        return y == 0 ? fail_division_by_zero(r) : function(x, y); \
     } \
     static uint32_t name##_rows(const struct kap_rows *r, uint32_t n, const union kap_cell *a, \
                                 const union kap_cell *b, union kap_cell *v) \
@@ -144,16 +144,16 @@ DIVISION(mod_ii, remainder_of)
 
 static struct kap_str add_ss(const struct kap_code *c, struct kap_run *r);
 
-static inline bool is_sum(const struct kap_code *c)
+static inline bool is_concatenation(const struct kap_code *c)
 {
     return c->slot < 0 && c->eval.s == add_ss;
 }
 
 /* a + b + c.. as one text, without a copy for each sum on the way. */
-static struct kap_str add_many(const struct kap_code *c, struct kap_run *r)
+static struct kap_str concatenate_all(const struct kap_code *c, struct kap_run *r)
 {
     size_t n = 1, bytes = 0;
-    for (const struct kap_code *at = c; is_sum(at); at = at->left)
+    for (const struct kap_code *at = c; is_concatenation(at); at = at->left)
         n++;
     const struct kap_code **parts = KAP_ARENA_ARRAY(r->env->scratch, const struct kap_code *, n);
     struct kap_str *texts = KAP_ARENA_ARRAY(r->env->scratch, struct kap_str, n);
@@ -173,8 +173,8 @@ static struct kap_str add_many(const struct kap_code *c, struct kap_run *r)
 
 static struct kap_str add_ss(const struct kap_code *c, struct kap_run *r)
 {
-    if (is_sum(c->left))
-        return add_many(c, r);
+    if (is_concatenation(c->left))
+        return concatenate_all(c, r);
     const struct kap_str x = kap_code_s(c->left, r);
     const struct kap_str y = kap_code_s(c->right, r);
     char *p = kap_arena_raw(r->env->scratch, x.n + y.n + 1);
@@ -234,7 +234,7 @@ static bool not_match(const struct kap_code *c, struct kap_run *r)
 
 /* --- which operators exist --- */
 
-#define SINGLE(op, l, r, ret, fn) \
+#define POINT_RULE(op, l, r, ret, fn) \
     { \
         KAP_OP_##op, KAP_##l, KAP_##r, KAP_##ret, (void (*)(void))(fn), NULL \
     }
@@ -257,8 +257,8 @@ static const struct kap_operator_rule rules[] = {
     COMPARISONS(INT, FLOAT, if),
     COMPARISONS(STRING, STRING, ss),
     COMPARISONS(DURATION, DURATION, ii),
-    SINGLE(MATCH, STRING, REGEX, BOOL, match),
-    SINGLE(NOT_MATCH, STRING, REGEX, BOOL, not_match),
+    POINT_RULE(MATCH, STRING, REGEX, BOOL, match),
+    POINT_RULE(NOT_MATCH, STRING, REGEX, BOOL, not_match),
     RULE(ADD, FLOAT, FLOAT, FLOAT, add_ff),
     RULE(SUB, FLOAT, FLOAT, FLOAT, sub_ff),
     RULE(MUL, FLOAT, FLOAT, FLOAT, mul_ff),
@@ -277,16 +277,16 @@ static const struct kap_operator_rule rules[] = {
     RULE(DIV, DURATION, INT, DURATION, div_ii),
     RULE(DIV, DURATION, FLOAT, DURATION, div_if),
     RULE(DIV, DURATION, DURATION, INT, div_ii),
-    SINGLE(ADD, STRING, STRING, STRING, add_ss),
+    POINT_RULE(ADD, STRING, STRING, STRING, add_ss),
 };
 
-const struct kap_operator_rule *kap_rules(size_t *n)
+const struct kap_operator_rule *kap_operator_rules(size_t *n)
 {
     *n = sizeof rules / sizeof *rules;
     return rules;
 }
 
-const struct kap_operator_rule *kap_rule_find(enum kap_op op, int left, int right)
+const struct kap_operator_rule *kap_operator_rule_find(enum kap_op op, int left, int right)
 {
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].op == op && (int)rules[i].left == left && (int)rules[i].right == right)
@@ -318,7 +318,7 @@ static const char *type_name(int type)
     return type == KAP_TYPE_NONE ? "invalid type" : kap_type_name((enum kap_type)type);
 }
 
-void kap_op_mismatch(struct kap_buf *b, enum kap_op op, int left, int right)
+void kap_op_explain_mismatch(struct kap_buf *b, enum kap_op op, int left, int right)
 {
     const char *kind = kap_op_is_math(op) ? "math" : kap_op_is_logical(op) ? "logical" : "comparison";
     if (left != KAP_TYPE_NONE && !type_has_op(left, op))

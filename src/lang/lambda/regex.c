@@ -11,7 +11,7 @@
 #define MATCH_LIMIT 500000
 #define HEAP_LIMIT_KIB 16384
 #define JIT_STACK_BYTES (1024 * 1024)
-#define PATTERN_BYTES (256 * 1024)
+#define MAX_PATTERN_BYTES (256 * 1024)
 
 struct kap_regex {
     _Atomic uint32_t refs;
@@ -64,7 +64,7 @@ static struct matcher *matcher_new(void)
     return m;
 }
 
-static struct matcher *matcher(uint32_t pairs)
+static struct matcher *get_thread_matcher(uint32_t pairs)
 {
     struct matcher *m = thread_matcher ? thread_matcher : matcher_new();
     if (m->pairs < pairs) {
@@ -76,7 +76,7 @@ static struct matcher *matcher(uint32_t pairs)
 }
 
 /* Bytes before the first one that is not UTF-8, s.n: all are. */
-static size_t valid_bytes(struct kap_str s)
+static size_t count_valid_utf8_bytes(struct kap_str s)
 {
     for (size_t i = 0, width; i < s.n; i += width) {
         uint64_t eight;
@@ -94,7 +94,7 @@ static size_t valid_bytes(struct kap_str s)
     return s.n;
 }
 
-static enum kap_status refuse_pattern(const char *fault, struct kap_str part, struct kap_error *err)
+static enum kap_status fail_invalid_pattern(const char *fault, struct kap_str part, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "error parsing regexp: %s: `%.*s`", fault, KAP_STR_ARG(part));
 }
@@ -103,15 +103,16 @@ static enum kap_status refuse_pattern(const char *fault, struct kap_str part, st
 static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
 {
     const struct kap_str pattern = kap_regex_pattern(re);
-    KAP_AUTO_BUF struct kap_buf spelled = { 0 };
-    if (valid_bytes(pattern) < pattern.n)
-        return refuse_pattern("invalid UTF-8", pattern, err);
-    if (!kap_regex_spell_for_re2(pattern, &spelled))
-        return refuse_pattern("invalid escape sequence", KAP_STR("\\C"), err);
-    struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&spelled).p, spelled.n);
+    KAP_AUTO_BUF struct kap_buf translated = { 0 };
+    if (count_valid_utf8_bytes(pattern) < pattern.n)
+        return fail_invalid_pattern("invalid UTF-8", pattern, err);
+    if (!kap_regex_translate_for_re2(pattern, &translated))
+        return fail_invalid_pattern("invalid escape sequence", KAP_STR("\\C"), err);
+    struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&translated).p, translated.n);
     const char *part, *fault = kap_linear_get_error(fresh, &part);
     const bool quotable = part && strstr(re->pattern, part); /* not if its spelling was changed */
-    const enum kap_status status = fault ? refuse_pattern(fault, quotable ? kap_str(part) : pattern, err) : KAP_OK;
+    const enum kap_status status = fault ? fail_invalid_pattern(fault, quotable ? kap_str(part) : pattern, err)
+                                         : KAP_OK;
     if (fault || !atomic_compare_exchange_strong(&re->linear, &none, fresh))
         kap_linear_free(fresh);
     return status;
@@ -120,20 +121,20 @@ static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
 /* NULL: the pattern is left to RE2. The options give ^ and $ their meaning in Go; \b is ASCII without PCRE2_UCP. */
 static pcre2_code *compile_pcre2(struct kap_str pattern)
 {
-    KAP_AUTO_BUF struct kap_buf spelled = { 0 };
+    KAP_AUTO_BUF struct kap_buf translated = { 0 };
     int code;
     PCRE2_SIZE offset;
-    if (!kap_regex_spell_for_pcre2(pattern, &spelled))
+    if (!kap_regex_translate_for_pcre2(pattern, &translated))
         return NULL;
     uint32_t options = PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_CIRCUMFLEX;
     /* An optimisation of PCRE2 10.42 misses matches if a repeat follows a group of alternatives: (ab|a)c*b in "ab". */
-    const char *bar = strchr(spelled.p, '|'), *group_end = bar ? strchr(bar, ')') : NULL;
+    const char *bar = strchr(translated.p, '|'), *group_end = bar ? strchr(bar, ')') : NULL;
     if (group_end && strpbrk(group_end, "*+{"))
         options |= PCRE2_NO_START_OPTIMIZE;
-    return pcre2_compile((PCRE2_SPTR)spelled.p, spelled.n, options, &code, &offset, NULL);
+    return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, options, &code, &offset, NULL);
 }
 
-static enum kap_status build(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
+static enum kap_status compile_pattern(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
 {
     KAP_TRY(compile_re2(re, err));
     re->ngroups = kap_linear_count_groups(re->linear);
@@ -152,14 +153,14 @@ static enum kap_status build(struct kap_str pattern, struct kap_regex *re, struc
 
 enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
-    if (pattern.n > PATTERN_BYTES)
-        return kap_fail(err, KAP_ELIMIT, "regular expression is longer than %d bytes", PATTERN_BYTES);
+    if (pattern.n > MAX_PATTERN_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "regular expression is longer than %d bytes", MAX_PATTERN_BYTES);
     struct kap_regex *re = kap_calloc(1, sizeof *re + pattern.n + 1);
     atomic_init(&re->refs, 1);
     re->n = pattern.n;
     if (pattern.n)
         memcpy(re->pattern, pattern.p, pattern.n);
-    const enum kap_status status = build(kap_regex_pattern(re), re, err);
+    const enum kap_status status = compile_pattern(kap_regex_pattern(re), re, err);
     if (status != KAP_OK) {
         kap_regex_unref(re);
         return status;
@@ -169,7 +170,7 @@ enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, st
 }
 
 /* Regexes are immutable but for their count. */
-static struct kap_regex *mutable(const struct kap_regex *re)
+static struct kap_regex *drop_const(const struct kap_regex *re)
 {
     union {
         const struct kap_regex *c;
@@ -180,7 +181,7 @@ static struct kap_regex *mutable(const struct kap_regex *re)
 
 struct kap_regex *kap_regex_ref(const struct kap_regex *re)
 {
-    struct kap_regex *m = mutable(re);
+    struct kap_regex *m = drop_const(re);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     return m;
 }
@@ -189,7 +190,7 @@ void kap_regex_unref(const struct kap_regex *re)
 {
     if (!re)
         return;
-    struct kap_regex *m = mutable(re);
+    struct kap_regex *m = drop_const(re);
     if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) != 1)
         return;
     pcre2_code_free(m->code);
@@ -206,8 +207,8 @@ struct kap_str kap_regex_pattern(const struct kap_regex *re)
 }
 
 /* The first match in valid UTF-8 from `from` on; *pairs: where it and its groups are, `npairs` of them at least. */
-static enum kap_status find(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from, size_t npairs,
-                            bool *ret, size_t **pairs, struct kap_error *err)
+static enum kap_status find_match(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from,
+                                  size_t npairs, bool *ret, size_t **pairs, struct kap_error *err)
 {
     *pairs = pcre2_get_ovector_pointer(m->data);
     if (!re->linear) {
@@ -215,7 +216,7 @@ static enum kap_status find(const struct kap_regex *re, struct matcher *m, struc
         *ret = rc >= 0;
         if (rc >= 0 || rc == PCRE2_ERROR_NOMATCH)
             return KAP_OK;
-        KAP_TRY(compile_re2(mutable(re), err));
+        KAP_TRY(compile_re2(drop_const(re), err));
     }
     *ret = kap_linear_match(re->linear, s.p, s.n, from, *pairs, npairs);
     return KAP_OK;
@@ -223,12 +224,12 @@ static enum kap_status find(const struct kap_regex *re, struct matcher *m, struc
 
 /* Go takes a byte that is not UTF-8 for the character U+FFFD: such a text is copied with these in it. `at` gets the place
  * in s for each byte of the copy and its end (NULL: not wanted). */
-static struct kap_str repaired(struct kap_str s, struct kap_buf *copy, size_t **at)
+static struct kap_str repair_utf8(struct kap_str s, struct kap_buf *copy, size_t **offsets)
 {
-    if (valid_bytes(s) == s.n)
+    if (count_valid_utf8_bytes(s) == s.n)
         return s;
-    if (at)
-        *at = KAP_ARRAY(size_t, 3 * s.n + 1);
+    if (offsets)
+        *offsets = KAP_ARRAY(size_t, 3 * s.n + 1);
     for (size_t i = 0, width; i < s.n; i += width) {
         const size_t from = copy->n;
         uint32_t rune;
@@ -237,37 +238,37 @@ static struct kap_str repaired(struct kap_str s, struct kap_buf *copy, size_t **
             kap_buf_addn(copy, s.p + i, width);
         else
             kap_buf_adds(copy, "\xef\xbf\xbd");
-        for (size_t k = from; at && k < copy->n; k++)
-            (*at)[k] = i + (width ? k - from : 0);
+        for (size_t k = from; offsets && k < copy->n; k++)
+            (*offsets)[k] = i + (width ? k - from : 0);
         width += width == 0;
     }
-    if (at)
-        (*at)[copy->n] = s.n;
+    if (offsets)
+        (*offsets)[copy->n] = s.n;
     return kap_buf_str(copy);
 }
 
 enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str text, bool *ret, struct kap_error *err)
 {
-    struct matcher *m = matcher(1);
+    struct matcher *m = get_thread_matcher(1);
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    const struct kap_str s = repaired(text.p ? text : KAP_STR(""), &copy, NULL);
+    const struct kap_str s = repair_utf8(text.p ? text : KAP_STR(""), &copy, NULL);
     size_t *pairs;
-    return find(re, m, s, 0, 0, ret, &pairs, err);
+    return find_match(re, m, s, 0, 0, ret, &pairs, err);
 }
 
 /* --- replacement --- */
 
-static bool name_char(char c)
+static bool is_name_char(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
 }
 
 /* The name after a '$' at s: "name", "1" or "{name}"; returns the bytes it takes, 0: malformed. */
-static size_t reference_name(struct kap_str s, struct kap_str *name)
+static size_t parse_group_reference(struct kap_str s, struct kap_str *name)
 {
     const bool brace = s.n > 0 && s.p[0] == '{';
     size_t i = brace;
-    while (i < s.n && name_char(s.p[i]))
+    while (i < s.n && is_name_char(s.p[i]))
         i++;
     *name = kap_strn(s.p + brace, i - brace);
     if (name->n == 0 || (brace && (i == s.n || s.p[i] != '}')))
@@ -276,7 +277,7 @@ static size_t reference_name(struct kap_str s, struct kap_str *name)
 }
 
 /* The group that a name means, of several with that name the first that matched; SIZE_MAX: none. */
-static size_t group_index(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
+static size_t find_group(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
 {
     size_t index = 0;
     bool number = true;
@@ -292,8 +293,8 @@ static size_t group_index(const struct kap_regex *re, struct kap_str name, const
     return SIZE_MAX;
 }
 
-static void expand(const struct kap_regex *re, struct kap_str s, struct kap_str with, const PCRE2_SIZE *pairs,
-                   size_t npairs, struct kap_buf *out)
+static void expand_replacement(const struct kap_regex *re, struct kap_str s, struct kap_str with,
+                               const PCRE2_SIZE *pairs, size_t npairs, struct kap_buf *out)
 {
     while (with.n) {
         const char *dollar = memchr(with.p, '$', with.n);
@@ -308,12 +309,12 @@ static void expand(const struct kap_regex *re, struct kap_str s, struct kap_str 
             continue;
         }
         struct kap_str name;
-        const size_t used = reference_name(with, &name);
+        const size_t used = parse_group_reference(with, &name);
         if (used == 0) {
             kap_buf_addc(out, '$');
             continue;
         }
-        const size_t g = group_index(re, name, pairs, npairs);
+        const size_t g = find_group(re, name, pairs, npairs);
         if (g < npairs && pairs[2 * g] != PCRE2_UNSET)
             kap_buf_addn(out, s.p + pairs[2 * g], pairs[2 * g + 1] - pairs[2 * g]);
         with = kap_strn(with.p + used, with.n - used);
@@ -323,28 +324,28 @@ static void expand(const struct kap_regex *re, struct kap_str s, struct kap_str 
 enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str text, struct kap_str with,
                                   struct kap_buf *out, struct kap_error *err)
 {
-    struct matcher *m = matcher((uint32_t)re->ngroups + 1);
+    struct matcher *m = get_thread_matcher((uint32_t)re->ngroups + 1);
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    KAP_AUTO_FREE size_t *at = NULL;
+    KAP_AUTO_FREE size_t *offsets = NULL;
     if (!text.p)
         text = KAP_STR("");
-    const struct kap_str s = repaired(text, &copy, &at);
+    const struct kap_str s = repair_utf8(text, &copy, &offsets);
     size_t copied = 0; /* of the text */
     const size_t npairs = re->ngroups + 1;
     for (size_t pos = 0; pos <= s.n;) {
         bool found;
         size_t *pairs;
-        KAP_TRY(find(re, m, s, pos, npairs, &found, &pairs, err));
+        KAP_TRY(find_match(re, m, s, pos, npairs, &found, &pairs, err));
         if (!found)
             break;
         const size_t end = pairs[1];
-        for (size_t i = 0; at && i < 2 * npairs; i++)
+        for (size_t i = 0; offsets && i < 2 * npairs; i++)
             if (pairs[i] != PCRE2_UNSET)
-                pairs[i] = at[pairs[i]];
+                pairs[i] = offsets[pairs[i]];
         kap_buf_addn(out, text.p + copied, pairs[0] - copied);
         /* An empty match right behind another match is not replaced. */
         if (pairs[1] > copied || pairs[0] == 0)
-            expand(re, text, with, pairs, npairs, out);
+            expand_replacement(re, text, with, pairs, npairs, out);
         copied = pairs[1];
         uint32_t rune;
         const size_t width = kap_utf8_decode(s.p + pos, s.n - pos, &rune);

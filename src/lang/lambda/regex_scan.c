@@ -65,9 +65,9 @@ static bool spell_out_class(struct kap_str token, bool in_class, struct kap_buf 
     const size_t from = 2U + has_braces + has_caret, n = token.n - from - has_braces;
     UChar name[64];
     const char *part;
-    struct kap_linear *trial = kap_linear_new(token.p, token.n);
-    const bool is_known = !kap_linear_get_error(trial, &part);
-    kap_linear_free(trial);
+    struct kap_linear *probe = kap_linear_new(token.p, token.n);
+    const bool is_known = !kap_linear_get_error(probe, &part);
+    kap_linear_free(probe);
     if (is_known || n > KAP_COUNT(name) || strspn(token.p + from, NAME_CHARACTERS) < n)
         return false;
     UErrorCode status = U_ZERO_ERROR;
@@ -86,7 +86,7 @@ static bool spell_out_class(struct kap_str token, bool in_class, struct kap_buf 
     return nranges > 0;
 }
 
-bool kap_regex_spell_for_re2(struct kap_str pattern, struct kap_buf *out)
+bool kap_regex_translate_for_re2(struct kap_str pattern, struct kap_buf *out)
 {
     for (struct scan s = { .p = pattern.p, .end = pattern.p + pattern.n }; s.p < s.end;) {
         const struct kap_str t = take_token(&s);
@@ -170,12 +170,12 @@ static bool copy_group(struct scan *s, int depth, bool *can_be_empty)
 static bool copy_term(struct scan *s, int depth, bool *can_be_empty)
 {
     *can_be_empty = s->p[0] == '\\' ? is_one_of(s->p[1], "AzbB") : is_one_of(s->p[0], "^$");
-    bool alike = s->p[0] == '(' ? copy_group(s, depth, can_be_empty) : copy_token(s);
-    while (alike && s->in_class)
-        alike = s->p < s->end && copy_token(s);
+    bool is_compatible = s->p[0] == '(' ? copy_group(s, depth, can_be_empty) : copy_token(s);
+    while (is_compatible && s->in_class)
+        is_compatible = s->p < s->end && copy_token(s);
     const size_t n = measure_repeat(s->p);
-    if (!alike || n == 0)
-        return alike;
+    if (!is_compatible || n == 0)
+        return is_compatible;
     if (*can_be_empty && s->p[0] != '?')
         return false; /* The libraries leave a loop differently after an empty round. */
     *can_be_empty = s->p[0] == '{' ? s->p[1] == '0' : s->p[0] != '+';
@@ -197,7 +197,7 @@ static bool copy_alternatives(struct scan *s, int depth, bool *can_be_empty)
     return depth == 0 || s->p < s->end;
 }
 
-bool kap_regex_spell_for_pcre2(struct kap_str pattern, struct kap_buf *out)
+bool kap_regex_translate_for_pcre2(struct kap_str pattern, struct kap_buf *out)
 {
     struct scan s = { .p = pattern.p, .end = pattern.p + pattern.n, .out = out };
     bool can_be_empty;

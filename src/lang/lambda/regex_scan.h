@@ -6,8 +6,8 @@
 #include "base/buf.h"
 
 /* Writes (?<name> as (?P<name> and \p{greek} as its ranges. False: the pattern has \C, which Go refuses. */
-bool kap_regex_spell_for_re2(struct kap_str pattern, struct kap_buf *out);
+bool kap_regex_translate_for_re2(struct kap_str pattern, struct kap_buf *out);
 /* For a pattern that RE2 accepts. False: it is not in the subset that both libraries are known to read alike. */
-bool kap_regex_spell_for_pcre2(struct kap_str pattern, struct kap_buf *out);
+bool kap_regex_translate_for_pcre2(struct kap_str pattern, struct kap_buf *out);
 
 #endif

@@ -20,7 +20,7 @@ static bool rule_may_fail(const struct kap_operator_rule *rule)
 }
 
 /* `sometimes`: it is only evaluated for some points. */
-static void look(const struct kap_code *c, bool sometimes, struct kap_spec *spec)
+static void analyse_code(const struct kap_code *c, bool is_conditional, struct kap_spec *spec)
 {
     spec->ncodes++;
     if (c->slot >= 0) {
@@ -36,38 +36,39 @@ static void look(const struct kap_code *c, bool sometimes, struct kap_spec *spec
         spec->may_fail |= rule_may_fail(c->rule);
     } else if (!c->left && !(fn && (fn->math || fn->math2 || fn->flags & KAP_FN_CHOICE))) {
         spec->nstateful++;
-        spec->over_columns &= fn && fn->step && !sometimes && spec->nstateful == 1; /* of several each moves it on */
-        spec->may_fail |= !fn || !(fn->flags & KAP_FN_SURE);
+        spec->over_columns &= fn && fn->step && !is_conditional &&
+                              spec->nstateful == 1; /* of several each moves it on */
+        spec->may_fail |= !fn || !(fn->flags & KAP_FN_NEVER_FAILS);
     }
     if (c->left)
-        look(c->left, sometimes, spec);
+        analyse_code(c->left, is_conditional, spec);
     if (c->right)
-        look(c->right, sometimes || kap_op_is_logical(c->rule->op), spec);
+        analyse_code(c->right, is_conditional || kap_op_is_logical(c->rule->op), spec);
     for (size_t i = 0; i < c->nargs; i++)
-        look(c->args[i], sometimes, spec);
+        analyse_code(c->args[i], is_conditional, spec);
 }
 
-void kap_spec_look(struct kap_spec *spec)
+void kap_spec_analyse(struct kap_spec *spec)
 {
     spec->over_columns = true;
     spec->may_fail = false;
     spec->ncodes = spec->nstateful = 0;
     if (spec->root)
-        look(spec->root, false, spec);
+        analyse_code(spec->root, false, spec);
 }
 
 /* --- operator by operator --- */
 
-struct over {
+struct rows_run {
     const struct kap_lambda *l;
     const struct kap_rows *r;
     struct kap_lambda_state *const *states;
     uint32_t n; /* points before the first that it fails for */
 };
 
-static const union kap_cell *evaluate(struct over *x, const struct kap_code *c);
+static const union kap_cell *eval_column(struct rows_run *x, const struct kap_code *c);
 
-static const union kap_cell *fill(const struct kap_rows *r, const struct kap_value *v)
+static const union kap_cell *make_constant_column(const struct kap_rows *r, const struct kap_value *v)
 {
     union kap_cell *ret = kap_rows_column(r);
     union kap_cell one = { .i = v->type == KAP_BOOL ? v->b : v->i };
@@ -79,15 +80,15 @@ static const union kap_cell *fill(const struct kap_rows *r, const struct kap_val
 }
 
 /* A tag, which all points have at the same place, or the time. */
-static const union kap_cell *other_ref(const struct kap_rows *r, const struct kap_ref *ref)
+static const union kap_cell *make_tag_or_time_column(const struct kap_rows *r, const struct kap_ref *ref)
 {
     const struct kap_row_points *p = r->points;
     union kap_cell *ret = kap_rows_column(r);
     uint32_t at = 0;
-    while (!ref->time && p->tags[0]->v[at].key != ref->name)
+    while (!ref->is_time && p->tags[0]->v[at].key != ref->name)
         at++;
     for (uint32_t i = 0; ret && i < p->n; i++) {
-        if (ref->time)
+        if (ref->is_time)
             ret[i].i = p->time_ns[i];
         else
             ret[i].s = &p->tags[i]->v[at].val;
@@ -95,15 +96,15 @@ static const union kap_cell *other_ref(const struct kap_rows *r, const struct ka
     return ret;
 }
 
-static const union kap_cell *leaf(const struct kap_lambda *l, const struct kap_rows *r, size_t slot)
+static const union kap_cell *get_slot_column(const struct kap_lambda *l, const struct kap_rows *r, size_t slot)
 {
     if (slot >= l->nrefs)
-        return fill(r, &l->values[slot]);
-    const int field = l->refs[slot].time ? -1 : kap_rows_find(r, l->refs[slot].name);
-    return field >= 0 ? kap_rows_cells(r, (uint32_t)field) : other_ref(r, &l->refs[slot]);
+        return make_constant_column(r, &l->values[slot]);
+    const int field = l->refs[slot].is_time ? -1 : kap_rows_find(r, l->refs[slot].name);
+    return field >= 0 ? kap_rows_cells(r, (uint32_t)field) : make_tag_or_time_column(r, &l->refs[slot]);
 }
 
-static void math(struct over *x, double (*fn)(double), const union kap_cell *a, union kap_cell *ret)
+static void apply_math(struct rows_run *x, double (*fn)(double), const union kap_cell *a, union kap_cell *ret)
 {
     if (fn == fabs) {
         for (uint32_t i = 0; i < x->r->points->n; i++)
@@ -116,11 +117,11 @@ static void math(struct over *x, double (*fn)(double), const union kap_cell *a, 
     }
 }
 
-static bool call(struct over *x, const struct kap_code *c, union kap_cell *ret)
+static bool eval_call_column(struct rows_run *x, const struct kap_code *c, union kap_cell *ret)
 {
     const union kap_cell *args[3] = { NULL };
     for (size_t i = 0; i < c->nargs && i < KAP_COUNT(args); i++)
-        if (!(args[i] = evaluate(x, c->args[i])))
+        if (!(args[i] = eval_column(x, c->args[i])))
             return false;
     if (c->node->fn->flags & KAP_FN_CHOICE) {
         for (uint32_t i = 0; i < x->r->points->n; i++)
@@ -130,7 +131,7 @@ static bool call(struct over *x, const struct kap_code *c, union kap_cell *ret)
     if (x->r->n < x->r->points->n)
         memset(ret, 0, COLUMN_BYTES); /* others compute with all places, where odd numbers would take them long */
     if (c->math) {
-        math(x, c->math, args[0], ret);
+        apply_math(x, c->math, args[0], ret);
         return true;
     }
     const struct kap_lambda_fn *fn = c->node->fn;
@@ -144,7 +145,8 @@ static bool call(struct over *x, const struct kap_code *c, union kap_cell *ret)
     return true;
 }
 
-static void unary(const struct over *x, const struct kap_code *c, const union kap_cell *a, union kap_cell *ret)
+static void apply_unary(const struct rows_run *x, const struct kap_code *c, const union kap_cell *a,
+                        union kap_cell *ret)
 {
     for (uint32_t i = 0; i < x->r->points->n; i++) {
         if (c->type == KAP_FLOAT)
@@ -154,29 +156,29 @@ static void unary(const struct over *x, const struct kap_code *c, const union ka
     }
 }
 
-/* The column of what the code gives. There is room for all of them: kap_lambda_rows_type() has looked. */
-static const union kap_cell *evaluate(struct over *x, const struct kap_code *c)
+/* The column of what the code gives. There is room for all of them: kap_lambda_prepare_rows() has looked. */
+static const union kap_cell *eval_column(struct rows_run *x, const struct kap_code *c)
 {
     if (c->slot >= 0)
-        return leaf(x->l, x->r, (size_t)c->slot);
+        return get_slot_column(x->l, x->r, (size_t)c->slot);
     union kap_cell *ret = kap_rows_column(x->r);
     if (!ret)
         return NULL;
     if (!c->left)
-        return call(x, c, ret) ? ret : NULL;
-    const union kap_cell *a = evaluate(x, c->left), *b = c->right ? evaluate(x, c->right) : NULL;
+        return eval_call_column(x, c, ret) ? ret : NULL;
+    const union kap_cell *a = eval_column(x, c->left), *b = c->right ? eval_column(x, c->right) : NULL;
     if (!a || (c->right && !b))
         return NULL;
     if (b)
         x->n = c->rule->rows(x->r, x->n, a, b, ret);
     else
-        unary(x, c, a, ret);
+        apply_unary(x, c, a, ret);
     return ret;
 }
 
 /* --- point by point --- */
 
-static union kap_cell result(const struct kap_spec *spec, struct kap_run *run)
+static union kap_cell eval_to_cell(const struct kap_spec *spec, struct kap_run *run)
 {
     const struct kap_value v = kap_code_value(spec->root, run);
     if (v.type != KAP_STRING)
@@ -186,23 +188,24 @@ static union kap_cell result(const struct kap_spec *spec, struct kap_run *run)
     return (union kap_cell){ .s = s };
 }
 
-static const union kap_cell *point_by_point(struct over *x, const struct kap_lambda_env *env)
+static const union kap_cell *eval_point_by_point(struct rows_run *x, const struct kap_lambda_env *env)
 {
     static const struct kap_value no_text = { .type = KAP_STRING, .s = { "", 0 } }, zero = { .type = KAP_INT };
     const struct kap_lambda *l = x->l;
     const union kap_cell *refs[REFS_MAX];
-    union kap_cell *ret = (union kap_cell *)(uintptr_t)fill(x->r, l->spec->type == KAP_STRING ? &no_text : &zero);
+    union kap_cell *ret = (union kap_cell *)(uintptr_t)make_constant_column(x->r, l->spec->type == KAP_STRING ? &no_text
+                                                                                                              : &zero);
     for (size_t i = 0; i < l->nrefs; i++)
-        refs[i] = l->values[i].type == KAP_MISSING ? NULL : leaf(l, x->r, i);
+        refs[i] = l->values[i].type == KAP_MISSING ? NULL : get_slot_column(l, x->r, i);
     struct kap_error err;
-    struct kap_run run = { .values = l->at, .env = env, .err = &err };
+    struct kap_run run = { .values = l->value_ptrs, .env = env, .err = &err };
     for (uint32_t k = 0; k < x->n; k++) {
         const uint8_t at = x->r->at[k];
         for (size_t i = 0; i < l->nrefs; i++)
             if (refs[i])
                 l->values[i] = kap_cell_value(l->values[i].type, refs[i][at]);
         run.state = x->states ? x->states[k] : NULL;
-        const union kap_cell cell = result(l->spec, &run);
+        const union kap_cell cell = eval_to_cell(l->spec, &run);
         if (run.status != KAP_OK) {
             x->n = k;
             break;
@@ -214,15 +217,15 @@ static const union kap_cell *point_by_point(struct over *x, const struct kap_lam
 
 /* --- for nodes --- */
 
-/* What the references are, for kap_lambda_change_spec(). False: one is a field and a tag, or its values have several types. */
-static bool set_types(struct kap_lambda *l, const struct kap_rows *r)
+/* What the references are, for kap_lambda_select_spec(). False: one is a field and a tag, or its values have several types. */
+static bool set_ref_types(struct kap_lambda *l, const struct kap_rows *r)
 {
     for (size_t i = 0; i < l->nrefs; i++) {
         const struct kap_ref *ref = &l->refs[i];
-        const int field = ref->time ? -1 : kap_rows_find(r, ref->name);
-        const bool tag = !ref->time && kap_rows_has_tag(r, ref->name);
-        l->values[i].type = ref->time ? KAP_TIME : tag ? KAP_STRING : KAP_MISSING;
-        l->at[i] = &l->values[i];
+        const int field = ref->is_time ? -1 : kap_rows_find(r, ref->name);
+        const bool tag = !ref->is_time && kap_rows_has_tag(r, ref->name);
+        l->values[i].type = ref->is_time ? KAP_TIME : tag ? KAP_STRING : KAP_MISSING;
+        l->value_ptrs[i] = &l->values[i];
         if (field < 0)
             continue;
         const struct kap_rows_field *f = &r->fields[field];
@@ -233,45 +236,46 @@ static bool set_types(struct kap_lambda *l, const struct kap_rows *r)
     return true;
 }
 
-bool kap_lambda_rows_type(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret)
+bool kap_lambda_prepare_rows(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret)
 {
-    if (l->nrefs > REFS_MAX || !set_types(l, r))
+    if (l->nrefs > REFS_MAX || !set_ref_types(l, r))
         return false;
-    kap_lambda_change_spec(l);
+    kap_lambda_select_spec(l);
     const struct kap_spec *spec = l->spec;
     size_t columns = spec->ncodes + l->nrefs + 1;
     for (uint32_t i = 0; i < r->nfields; i++)
         columns += !r->fields[i].v && r->fields[i].source == KAP_ROWS_LATER;
     if (!spec->root || spec->type == KAP_MISSING || spec->type == KAP_TIME || spec->type == KAP_REGEX ||
-        columns * COLUMN_BYTES > sizeof r->points->room->bytes - r->points->room->used)
+        columns * COLUMN_BYTES > sizeof r->points->memory->bytes - r->points->memory->used)
         return false;
     *ret = (struct kap_lambda_rows){ spec->type, spec->may_fail };
     return true;
 }
 
 /* Only the result stays. */
-static const union kap_cell *give_back(struct kap_rows_room *room, size_t used, const union kap_cell *v)
+static const union kap_cell *free_temporary_columns(struct kap_rows_memory *memory, size_t used,
+                                                    const union kap_cell *v)
 {
-    char *at = room->bytes + used;
-    if ((const char *)v < at || (const char *)v >= room->bytes + room->used) {
-        room->used = used;
+    char *at = memory->bytes + used;
+    if ((const char *)v < at || (const char *)v >= memory->bytes + memory->used) {
+        memory->used = used;
         return v;
     }
     if ((const char *)v != at)
         memmove(at, v, COLUMN_BYTES);
-    room->used = used + COLUMN_BYTES;
+    memory->used = used + COLUMN_BYTES;
     return (const union kap_cell *)(const void *)at;
 }
 
 uint32_t kap_lambda_rows_eval(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_state *const *states,
                               const struct kap_lambda_env *env, const union kap_cell **ret)
 {
-    struct kap_rows_room *room = r->points->room;
-    const size_t used = room->used;
-    struct over x = { l, r, states, r->n };
-    const union kap_cell *v = l->spec->over_columns ? evaluate(&x, l->spec->root) : point_by_point(&x, env);
+    struct kap_rows_memory *memory = r->points->memory;
+    const size_t used = memory->used;
+    struct rows_run x = { l, r, states, r->n };
+    const union kap_cell *v = l->spec->over_columns ? eval_column(&x, l->spec->root) : eval_point_by_point(&x, env);
     if (!v)
         return 0;
-    *ret = give_back(room, used, v);
+    *ret = free_temporary_columns(memory, used, v);
     return x.n;
 }

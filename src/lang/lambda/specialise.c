@@ -20,40 +20,40 @@ void kap_run_fail(struct kap_run *r, const struct kap_lnode *n, enum kap_status 
     if (r->status != KAP_OK)
         return; /* the first one counts */
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_lnode_context(&b, n);
+    kap_lnode_add_error_prefix(&b, n);
     r->status = kap_fail(r->err, status, "%s%s", kap_buf_str(&b).p, text);
 }
 
 /* --- code that fails --- */
 
-static void raise(const struct kap_code *c, struct kap_run *r)
+static void raise_error(const struct kap_code *c, struct kap_run *r)
 {
     if (r->status == KAP_OK)
         r->status = kap_fail(r->err, KAP_EINVAL, "%s", c->error);
 }
 static double raise_f(const struct kap_code *c, struct kap_run *r)
 {
-    raise(c, r);
+    raise_error(c, r);
     return 0;
 }
 static int64_t raise_i(const struct kap_code *c, struct kap_run *r)
 {
-    raise(c, r);
+    raise_error(c, r);
     return 0;
 }
 static bool raise_b(const struct kap_code *c, struct kap_run *r)
 {
-    raise(c, r);
+    raise_error(c, r);
     return false;
 }
 static struct kap_str raise_s(const struct kap_code *c, struct kap_run *r)
 {
-    raise(c, r);
+    raise_error(c, r);
     return KAP_STR("");
 }
 static const struct kap_regex *raise_re(const struct kap_code *c, struct kap_run *r)
 {
-    raise(c, r);
+    raise_error(c, r);
     return NULL;
 }
 
@@ -66,7 +66,8 @@ static struct kap_code *new_code(struct spec_ctx *x, const struct kap_lnode *n, 
     return c;
 }
 
-static struct result raising(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type, const char *error)
+static struct result make_raising_code(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type,
+                                       const char *error)
 {
     struct kap_code *c = new_code(x, n, type);
     c->error = error;
@@ -84,21 +85,21 @@ static struct result raising(struct spec_ctx *x, const struct kap_lnode *n, enum
 }
 
 /* The text in `b` behind the calls around `n`, kept with the code; empties b. */
-static const char *keep_error(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
+static const char *store_error(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf all = { 0 };
-    kap_lnode_context(&all, n);
+    kap_lnode_add_error_prefix(&all, n);
     kap_buf_add(&all, kap_buf_str(b));
     kap_buf_done(b);
     return kap_arena_str(x->spec->arena, kap_buf_str(&all)).p;
 }
 
-static struct result failed(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
+static struct result make_type_error(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
 {
-    return (struct result){ .type = KAP_TYPE_NONE, .error = keep_error(x, n, b) };
+    return (struct result){ .type = KAP_TYPE_NONE, .error = store_error(x, n, b) };
 }
 
-static struct result leaf(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type)
+static struct result make_leaf(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type)
 {
     struct kap_code *c = new_code(x, n, type);
     c->slot = n->slot;
@@ -120,13 +121,13 @@ static bool not_b(const struct kap_code *c, struct kap_run *r)
     return !kap_code_b(c->left, r);
 }
 
-static void type_guard(struct kap_buf *b, int got, const char *wanted)
+static void explain_wrong_type(struct kap_buf *b, int got, const char *wanted)
 {
     kap_buf_addf(b, "TypeGuard: expression returned unexpected type %s, expected %s",
                  got == KAP_TYPE_NONE ? "invalid type" : kap_type_name((enum kap_type)got), wanted);
 }
 
-void kap_lnode_not_bool(struct kap_buf *b, const struct kap_lnode *n, int type)
+void kap_lnode_explain_not_bool(struct kap_buf *b, const struct kap_lnode *n, int type)
 {
     if (type == KAP_MISSING && n->e->kind == KAP_EXPR_REFERENCE)
         kap_buf_addf(b, "reference \"%.*s\" is missing value", KAP_STR_ARG(n->e->name));
@@ -136,34 +137,34 @@ void kap_lnode_not_bool(struct kap_buf *b, const struct kap_lnode *n, int type)
                      : type == KAP_FLOAT ? "float64"
                                          : "<nil>");
     else
-        type_guard(b, type, "boolean");
+        explain_wrong_type(b, type, "boolean");
 }
 
 static struct result specialise_not(struct spec_ctx *x, const struct kap_lnode *n)
 {
-    const struct result of = specialise(x, n->left);
-    if (of.error)
-        return raising(x, n, KAP_BOOL, of.error);
-    if (of.type != KAP_BOOL) {
+    const struct result operand = specialise(x, n->left);
+    if (operand.error)
+        return make_raising_code(x, n, KAP_BOOL, operand.error);
+    if (operand.type != KAP_BOOL) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        kap_lnode_not_bool(&b, n->left, of.type);
-        return raising(x, n, KAP_BOOL, keep_error(x, n, &b));
+        kap_lnode_explain_not_bool(&b, n->left, operand.type);
+        return make_raising_code(x, n, KAP_BOOL, store_error(x, n, &b));
     }
     struct kap_code *c = new_code(x, n, KAP_BOOL);
-    c->left = of.code;
+    c->left = operand.code;
     c->eval.b = not_b;
     return (struct result){ .type = KAP_BOOL, .code = c };
 }
 
 static struct result specialise_minus(struct spec_ctx *x, const struct kap_lnode *n)
 {
-    const struct result of = specialise(x, n->left);
-    if (of.error)
-        return of;
-    struct kap_code *c = new_code(x, n, (enum kap_type)of.type);
-    c->left = of.code;
+    const struct result operand = specialise(x, n->left);
+    if (operand.error)
+        return operand;
+    struct kap_code *c = new_code(x, n, (enum kap_type)operand.type);
+    c->left = operand.code;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    switch (of.type) {
+    switch (operand.type) {
     case KAP_FLOAT: c->eval.f = neg_f; break;
     case KAP_INT:
     case KAP_DURATION: c->eval.i = neg_i; break;
@@ -173,12 +174,12 @@ static struct result specialise_minus(struct spec_ctx *x, const struct kap_lnode
             kap_buf_addf(&b, "reference \"%.*s\" is missing value", KAP_STR_ARG(n->left->e->name));
         else
             kap_buf_adds(&b, "value is missing");
-        return raising(x, n, KAP_MISSING, keep_error(x, n, &b));
+        return make_raising_code(x, n, KAP_MISSING, store_error(x, n, &b));
     default:
-        type_guard(&b, n->const_type, kap_type_name((enum kap_type)of.type));
-        return raising(x, n, (enum kap_type)of.type, keep_error(x, n, &b));
+        explain_wrong_type(&b, n->const_type, kap_type_name((enum kap_type)operand.type));
+        return make_raising_code(x, n, (enum kap_type)operand.type, store_error(x, n, &b));
     }
-    return (struct result){ .type = of.type, .code = c };
+    return (struct result){ .type = operand.type, .code = c };
 }
 
 /* --- binary --- */
@@ -188,7 +189,7 @@ static void explain_mismatch(struct kap_buf *b, const struct kap_lnode *n, int l
 {
     const struct kap_lnode *missing = left == KAP_MISSING ? n->left : right == KAP_MISSING ? n->right : NULL;
     if (!missing)
-        kap_op_mismatch(b, n->e->op, left, right);
+        kap_op_explain_mismatch(b, n->e->op, left, right);
     else if (missing->e->kind == KAP_EXPR_REFERENCE)
         kap_buf_addf(b, "%s reference value \"%.*s\" is missing value", missing == n->left ? "left" : "right",
                      KAP_STR_ARG(missing->e->name));
@@ -202,17 +203,18 @@ static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnod
     const struct result left = specialise(x, n->left);
     const struct result right = specialise(x, n->right);
     const char *error = left.error ? left.error : right.error;
-    const struct kap_operator_rule *rule = error ? NULL : kap_rule_find(n->e->op, left.type, right.type);
+    const struct kap_operator_rule *rule = error ? NULL : kap_operator_rule_find(n->e->op, left.type, right.type);
     if (!rule && !error) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         if (math)
-            kap_op_mismatch(&b, n->e->op, left.type, right.type);
+            kap_op_explain_mismatch(&b, n->e->op, left.type, right.type);
         else
             explain_mismatch(&b, n, left.type, right.type);
-        error = keep_error(x, n, &b);
+        error = store_error(x, n, &b);
     }
     if (error || !rule)
-        return math ? (struct result){ .type = KAP_TYPE_NONE, .error = error } : raising(x, n, KAP_BOOL, error);
+        return math ? (struct result){ .type = KAP_TYPE_NONE, .error = error }
+                    : make_raising_code(x, n, KAP_BOOL, error);
     struct kap_code *c = new_code(x, n, rule->ret);
     c->left = left.code;
     c->right = right.code;
@@ -275,7 +277,7 @@ CHOICE(choose_b, bool, kap_code_b)
 CHOICE(choose_s, struct kap_str, kap_code_s)
 
 /* False: by the general way. */
-static bool set_choice(struct kap_code *c)
+static bool select_if_function(struct kap_code *c)
 {
     switch (c->type) {
     case KAP_FLOAT: c->eval.f = choose_f; return true;
@@ -290,10 +292,10 @@ static bool set_choice(struct kap_code *c)
     return false;
 }
 
-static void set_call(struct kap_code *c)
+static void select_call_function(struct kap_code *c)
 {
     const struct kap_lambda_fn *fn = c->node->fn;
-    if (fn && fn->flags & KAP_FN_CHOICE && set_choice(c))
+    if (fn && fn->flags & KAP_FN_CHOICE && select_if_function(c))
         return;
     if (c->math2) {
         c->eval.f = call_math2;
@@ -312,8 +314,8 @@ static void set_call(struct kap_code *c)
 }
 
 /* The references in scope, without the missing arguments named already. */
-static void scope_names(struct kap_buf *b, const struct kap_lambda *l, const struct kap_lnode *n,
-                        const enum kap_type *types)
+static void add_names_in_scope(struct kap_buf *b, const struct kap_lambda *l, const struct kap_lnode *n,
+                               const enum kap_type *types)
 {
     bool first = true;
     for (size_t i = 0; i < l->nrefs; i++) {
@@ -337,11 +339,11 @@ static void explain_missing(struct kap_buf *b, const struct kap_lambda *l, const
             continue;
         if (!first)
             kap_buf_adds(b, ", ");
-        kap_lnode_text(b, n->args[i]);
+        kap_lnode_format(b, n->args[i]);
         first = false;
     }
     kap_buf_addf(b, " %s missing, values in scope are [", nmissing > 1 ? "are" : "is");
-    scope_names(b, l, n, types);
+    add_names_in_scope(b, l, n, types);
     kap_buf_addc(b, ']');
 }
 
@@ -351,7 +353,7 @@ static void explain_signature(struct kap_buf *b, const struct kap_lnode *n, cons
     for (size_t i = 0; i < n->nargs; i++) {
         if (i > 0)
             kap_buf_addc(b, ',');
-        kap_lnode_text(b, n->args[i]);
+        kap_lnode_format(b, n->args[i]);
         kap_buf_addf(b, ": %s", kap_type_name(types[i]));
     }
     kap_buf_adds(b, "), available signatures are ");
@@ -376,11 +378,11 @@ static struct result specialise_call(struct spec_ctx *x, const struct kap_lnode 
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (!n->fn && !n->extra) {
         kap_buf_addf(&b, "undefined function: \"%.*s\"", KAP_STR_ARG(n->e->name));
-        return failed(x, n, &b);
+        return make_type_error(x, n, &b);
     }
     if (n->fn && n->nargs > KAP_LAMBDA_ARGS) {
         kap_buf_addf(&b, "too many arguments provided: \"%s\" takes at most %d", n->fn->name, KAP_LAMBDA_ARGS);
-        return failed(x, n, &b);
+        return make_type_error(x, n, &b);
     }
     enum kap_type types[KAP_LAMBDA_ARGS] = { KAP_MISSING };
     const struct kap_code **args = KAP_ARENA_ARRAY(x->spec->arena, const struct kap_code *, n->nargs);
@@ -394,22 +396,22 @@ static struct result specialise_call(struct spec_ctx *x, const struct kap_lnode 
     const int type = n->extra ? (int)n->extra->type : kap_lambda_fn_result(n->fn, types, n->nargs);
     if (type < 0) {
         explain_call(&b, x->l, n, types);
-        return failed(x, n, &b);
+        return make_type_error(x, n, &b);
     }
     struct kap_code *c = new_code(x, n, (enum kap_type)type);
     c->args = args;
     c->nargs = n->nargs;
     c->math = n->fn ? n->fn->math : NULL;
     c->math2 = n->fn ? n->fn->math2 : NULL;
-    set_call(c);
+    select_call_function(c);
     return (struct result){ .type = type, .code = c };
 }
 
 static struct result specialise(struct spec_ctx *x, const struct kap_lnode *n)
 {
     switch (n->e->kind) {
-    case KAP_EXPR_LITERAL: return leaf(x, n, n->e->value.type);
-    case KAP_EXPR_REFERENCE: return leaf(x, n, (enum kap_type)x->spec->types[n->slot]);
+    case KAP_EXPR_LITERAL: return make_leaf(x, n, n->e->value.type);
+    case KAP_EXPR_REFERENCE: return make_leaf(x, n, (enum kap_type)x->spec->types[n->slot]);
     case KAP_EXPR_UNARY: return n->e->op == KAP_OP_NOT ? specialise_not(x, n) : specialise_minus(x, n);
     case KAP_EXPR_BINARY: return specialise_binary(x, n);
     default: /* check.c lets nothing else through */ return specialise_call(x, n);
@@ -424,7 +426,7 @@ void kap_lambda_specialise(const struct kap_lambda *l, struct kap_spec *spec)
     spec->root = root.code;
     spec->error = root.error;
     spec->type = root.error ? KAP_MISSING : (enum kap_type)root.type;
-    kap_spec_look(spec);
+    kap_spec_analyse(spec);
 }
 
 struct kap_value kap_code_value(const struct kap_code *c, struct kap_run *r)

@@ -5,18 +5,18 @@
 #include "lang/lambda/internal.h"
 
 #define SET(type) (1u << (type))
-#define FIELDS (SET(KAP_FLOAT) | SET(KAP_INT) | SET(KAP_STRING) | SET(KAP_BOOL))
-#define ANY (FIELDS | SET(KAP_TIME) | SET(KAP_DURATION) | SET(KAP_REGEX))
+#define FIELD_TYPES (SET(KAP_FLOAT) | SET(KAP_INT) | SET(KAP_STRING) | SET(KAP_BOOL))
+#define ALL_TYPES (FIELD_TYPES | SET(KAP_TIME) | SET(KAP_DURATION) | SET(KAP_REGEX))
 
-struct typer {
+struct inference {
     const struct kap_lambda_extra *extra;
     void (*found)(void *ctx, const struct kap_expr *at, const char *message, const char *hint);
     void *ctx;
 };
 
-static unsigned types_of(const struct typer *t, const struct kap_expr *e);
+static unsigned infer_types(const struct inference *t, const struct kap_expr *e);
 
-static void names(struct kap_buf *b, unsigned set)
+static void format_type_set(struct kap_buf *b, unsigned set)
 {
     bool first = true;
     for (int type = KAP_MISSING + 1; type < KAP_TYPES; type++) {
@@ -28,68 +28,68 @@ static void names(struct kap_buf *b, unsigned set)
 }
 
 /* After an error every type is possible, so that it is reported once and not again by the surrounding expressions. */
-static unsigned report(const struct typer *t, const struct kap_expr *at, const struct kap_buf *message,
-                       const char *hint)
+static unsigned report_error(const struct inference *t, const struct kap_expr *at, const struct kap_buf *message,
+                             const char *hint)
 {
     t->found(t->ctx, at, kap_buf_str(message).p, hint);
-    return ANY;
+    return ALL_TYPES;
 }
 
-static unsigned unary_types(const struct typer *t, const struct kap_expr *e)
+static unsigned infer_unary(const struct inference *t, const struct kap_expr *e)
 {
-    const unsigned wanted = e->op == KAP_OP_NOT ? SET(KAP_BOOL) : ANY & ~(SET(KAP_STRING) | SET(KAP_REGEX));
-    const unsigned operand = types_of(t, e->left);
-    const unsigned left = operand & wanted;
-    if (left)
-        return left;
+    const unsigned wanted = e->op == KAP_OP_NOT ? SET(KAP_BOOL) : ALL_TYPES & ~(SET(KAP_STRING) | SET(KAP_REGEX));
+    const unsigned operand = infer_types(t, e->left);
+    const unsigned possible = operand & wanted;
+    if (possible)
+        return possible;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addf(&b, "invalid unary operator %s for type ", kap_op_text(e->op));
-    names(&b, operand);
-    return report(t, e, &b, NULL);
+    format_type_set(&b, operand);
+    return report_error(t, e, &b, NULL);
 }
 
 /* Whether any operand type of the set is on that side of a rule for the operator. */
-static bool side_fits(enum kap_op op, unsigned set, bool right)
+static bool is_valid_operand(enum kap_op op, unsigned set, bool right)
 {
     size_t n;
-    const struct kap_operator_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_operator_rules(&n);
     for (size_t i = 0; i < n; i++)
         if (rules[i].op == op && (set & SET(right ? rules[i].right : rules[i].left)))
             return true;
     return false;
 }
 
-static unsigned no_operator(const struct typer *t, const struct kap_expr *e, unsigned left, unsigned right)
+static unsigned report_no_operator(const struct inference *t, const struct kap_expr *e, unsigned left, unsigned right)
 {
     const char *kind = kap_op_is_math(e->op) ? "math" : kap_op_is_logical(e->op) ? "logical" : "comparison";
-    const bool left_fits = side_fits(e->op, left, false), right_fits = side_fits(e->op, right, true);
+    const bool left_fits = is_valid_operand(e->op, left, false), right_fits = is_valid_operand(e->op, right, true);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (!left_fits || !right_fits) {
         kap_buf_addf(&b, "invalid %s operator %s for type ", kind, kap_op_text(e->op));
-        names(&b, left_fits ? right : left);
-        return report(t, e, &b, NULL);
+        format_type_set(&b, left_fits ? right : left);
+        return report_error(t, e, &b, NULL);
     }
     kap_buf_adds(&b, "mismatched type to binary operator. got ");
-    names(&b, left);
+    format_type_set(&b, left);
     kap_buf_addf(&b, " %s ", kap_op_text(e->op));
-    names(&b, right);
+    format_type_set(&b, right);
     kap_buf_adds(&b, ". see bool(), int(), float(), string(), duration()");
-    return report(t, e, &b, NULL);
+    return report_error(t, e, &b, NULL);
 }
 
-static unsigned binary_types(const struct typer *t, const struct kap_expr *e)
+static unsigned infer_binary(const struct inference *t, const struct kap_expr *e)
 {
-    const unsigned left = types_of(t, e->left), right = types_of(t, e->right);
+    const unsigned left = infer_types(t, e->left), right = infer_types(t, e->right);
     size_t n;
-    const struct kap_operator_rule *rules = kap_rules(&n);
+    const struct kap_operator_rule *rules = kap_operator_rules(&n);
     unsigned ret = 0;
     for (size_t i = 0; i < n; i++)
         if (rules[i].op == e->op && (left & SET(rules[i].left)) && (right & SET(rules[i].right)))
             ret |= SET(rules[i].ret);
-    return ret ? ret : no_operator(t, e, left, right);
+    return ret ? ret : report_no_operator(t, e, left, right);
 }
 
-static unsigned no_function(const struct typer *t, const struct kap_expr *e)
+static unsigned report_unknown_function(const struct inference *t, const struct kap_expr *e)
 {
     const char *known[128], *hint = NULL;
     size_t n = 0;
@@ -105,28 +105,28 @@ static unsigned no_function(const struct typer *t, const struct kap_expr *e)
         hint = suggestion.p;
     }
     kap_buf_addf(&b, "undefined function: \"%s\"", name);
-    return report(t, e, &b, hint);
+    return report_error(t, e, &b, hint);
 }
 
-static unsigned no_signature(const struct typer *t, const struct kap_expr *e, const struct kap_lambda_fn *fn,
-                             const unsigned *args)
+static unsigned report_no_signature(const struct inference *t, const struct kap_expr *e, const struct kap_lambda_fn *fn,
+                                    const unsigned *args)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addf(&b, "Cannot call function \"%s\" with args (", fn->name);
     for (size_t i = 0; i < e->nargs; i++) {
         kap_buf_adds(&b, i ? "," : "");
-        names(&b, args[i]);
+        format_type_set(&b, args[i]);
     }
     kap_buf_adds(&b, "), available signatures are ");
     kap_lambda_fn_signatures(&b, fn);
-    return report(t, e, &b, NULL);
+    return report_error(t, e, &b, NULL);
 }
 
-static unsigned call_types(const struct typer *t, const struct kap_expr *e)
+static unsigned infer_call(const struct inference *t, const struct kap_expr *e)
 {
     unsigned args[KAP_LAMBDA_ARGS] = { 0 };
     for (size_t i = 0; i < e->nargs; i++) {
-        const unsigned arg = types_of(t, e->args[i]);
+        const unsigned arg = infer_types(t, e->args[i]);
         if (i < KAP_COUNT(args))
             args[i] = arg;
     }
@@ -135,41 +135,41 @@ static unsigned call_types(const struct typer *t, const struct kap_expr *e)
             return SET(x->type);
     const struct kap_lambda_fn *fn = kap_lambda_fn_find(e->name);
     if (!fn)
-        return no_function(t, e);
+        return report_unknown_function(t, e);
     if (e->nargs > KAP_LAMBDA_ARGS) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         kap_buf_addf(&b, "too many arguments provided: \"%s\" takes at most %d", fn->name, KAP_LAMBDA_ARGS);
-        return report(t, e, &b, NULL);
+        return report_error(t, e, &b, NULL);
     }
     const unsigned ret = kap_lambda_fn_results(fn, args, e->nargs);
-    return ret ? ret : no_signature(t, e, fn, args);
+    return ret ? ret : report_no_signature(t, e, fn, args);
 }
 
-static unsigned types_of(const struct typer *t, const struct kap_expr *e)
+static unsigned infer_types(const struct inference *t, const struct kap_expr *e)
 {
     switch (e->kind) {
     case KAP_EXPR_LITERAL: return SET(e->value.type);
-    case KAP_EXPR_REFERENCE: return kap_str_is(e->name, "time") ? SET(KAP_TIME) : FIELDS;
-    case KAP_EXPR_UNARY: return unary_types(t, e);
-    case KAP_EXPR_BINARY: return binary_types(t, e);
-    case KAP_EXPR_CALL: return call_types(t, e);
-    case KAP_EXPR_LAMBDA: return types_of(t, e->left);
+    case KAP_EXPR_REFERENCE: return kap_str_is(e->name, "time") ? SET(KAP_TIME) : FIELD_TYPES;
+    case KAP_EXPR_UNARY: return infer_unary(t, e);
+    case KAP_EXPR_BINARY: return infer_binary(t, e);
+    case KAP_EXPR_CALL: return infer_call(t, e);
+    case KAP_EXPR_LAMBDA: return infer_types(t, e->left);
     case KAP_EXPR_IDENTIFIER:
     case KAP_EXPR_STAR:
     case KAP_EXPR_LIST:
     case KAP_EXPR_CHAIN: break;
     }
-    return ANY;
+    return ALL_TYPES;
 }
 
 unsigned kap_lambda_types(const struct kap_expr *e, const struct kap_lambda_extra *extra,
                           void (*found)(void *ctx, const struct kap_expr *at, const char *message, const char *hint),
                           void *ctx)
 {
-    return types_of(&(struct typer){ .extra = extra, .found = found, .ctx = ctx }, e);
+    return infer_types(&(struct inference){ .extra = extra, .found = found, .ctx = ctx }, e);
 }
 
 void kap_lambda_types_text(struct kap_buf *b, unsigned types)
 {
-    names(b, types);
+    format_type_set(b, types);
 }

@@ -13,7 +13,7 @@
 
 /* ---- finding what a call means ---- */
 
-static bool callable(const struct kap_graph_node *on, const struct kap_node_type *t)
+static bool is_callable_on(const struct kap_graph_node *on, const struct kap_node_type *t)
 {
     if (!t->name)
         return false;
@@ -26,10 +26,10 @@ static bool callable(const struct kap_graph_node *on, const struct kap_node_type
     return false;
 }
 
-static const struct kap_node_type *find_chain(const struct kap_graph_node *on, struct kap_str name)
+static const struct kap_node_type *find_chain_method(const struct kap_graph_node *on, struct kap_str name)
 {
     for (const struct kap_node_type *const *t = on->graph->registry->nodes; *t; t++) {
-        if ((*t)->name && kap_bind_name_is(name, (*t)->name) && callable(on, *t))
+        if ((*t)->name && kap_bind_name_is(name, (*t)->name) && is_callable_on(on, *t))
             return *t;
     }
     return NULL;
@@ -64,11 +64,11 @@ static bool has_property(struct kap_bind_target on, struct kap_str name)
            kap_bind_find(on.node->type->props, name) || find_handler(on.node, name);
 }
 
-static void add_shown(struct kap_buf *b, struct kap_bind_target on)
+static void add_target_type_name(struct kap_buf *b, struct kap_bind_target on)
 {
     const struct kap_handler_type *h = current_handler(on);
     if (!h) {
-        kap_graph_shown(b, on.node->type);
+        kap_graph_add_type_name(b, on.node->type);
         kap_buf_adds(b, on.handler == KAP_BIND_DATA ? "Data" : "");
     } else if (h->shown) {
         kap_buf_addf(b, "*pipeline.%s", h->shown);
@@ -79,7 +79,7 @@ static void add_shown(struct kap_buf *b, struct kap_bind_target on)
 
 /* ---- messages ---- */
 
-static enum kap_status at_place(const struct kap_bind_call *call, enum kap_status st, struct kap_error *err)
+static enum kap_status add_position(const struct kap_bind_call *call, enum kap_status st, struct kap_error *err)
 {
     if (call->line > 0)
         (void)kap_wrap(err, "line %d char %d", call->line, call->character);
@@ -87,8 +87,8 @@ static enum kap_status at_place(const struct kap_bind_call *call, enum kap_statu
 }
 
 /* A call that did not like its arguments. */
-static enum kap_status call_failed(struct kap_bind_target on, const struct kap_bind_call *call, enum kap_status st,
-                                   struct kap_error *err)
+static enum kap_status fail_call(struct kap_bind_target on, const struct kap_bind_call *call, enum kap_status st,
+                                 struct kap_error *err)
 {
     for (size_t i = 0; i < call->nargs; i++) {
         if (call->args[i].kind != KAP_ARG_FIELD)
@@ -96,20 +96,20 @@ static enum kap_status call_failed(struct kap_bind_target on, const struct kap_b
         (void)kap_fail(err, st,
                        "cannot assign *ast.ReferenceNode to type string, "
                        "did you use double quotes instead of single quotes?");
-        return at_place(call, st, err);
+        return add_position(call, st, err);
     }
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    add_shown(&shown, on);
+    add_target_type_name(&shown, on);
     (void)kap_wrap(err, "error calling func \"%.*s\" on obj %s", KAP_STR_ARG(call->name), shown.p);
-    return at_place(call, st, err);
+    return add_position(call, st, err);
 }
 
-static size_t gather(struct kap_bind_target on, enum kap_op op, const char **names)
+static size_t list_method_names(struct kap_bind_target on, enum kap_op op, const char **names)
 {
     size_t n = 0;
     if (op == KAP_OP_PIPE) {
         for (const struct kap_node_type *const *t = on.node->graph->registry->nodes; *t && n < HINT_NAMES; t++) {
-            if (callable(on.node, *t))
+            if (is_callable_on(on.node, *t))
                 names[n++] = (*t)->name;
         }
         return n;
@@ -131,7 +131,7 @@ static size_t gather(struct kap_bind_target on, enum kap_op op, const char **nam
     return n;
 }
 
-static void suggest(struct kap_bind_target on, const struct kap_bind_call *call, char *hint)
+static void suggest_method(struct kap_bind_target on, const struct kap_bind_call *call, char *hint)
 {
     if (!hint)
         return;
@@ -145,7 +145,7 @@ static void suggest(struct kap_bind_target on, const struct kap_bind_call *call,
     const enum kap_op ops[] = { call->op == KAP_OP_DOT ? KAP_OP_DOT : KAP_OP_PIPE,
                                 call->op == KAP_OP_DOT ? KAP_OP_PIPE : KAP_OP_DOT };
     for (size_t i = 0; i < KAP_COUNT(ops); i++) {
-        const size_t n = gather(on, ops[i], names);
+        const size_t n = list_method_names(on, ops[i], names);
         const int k = kap_closest(name, names, n);
         if (k >= 0) {
             (void)snprintf(hint, HINT_BYTES, "did you mean %s%s(..)?", kap_op_text(ops[i]), names[k]);
@@ -156,13 +156,14 @@ static void suggest(struct kap_bind_target on, const struct kap_bind_call *call,
         (void)snprintf(hint, HINT_BYTES, "%s is the end of a chain", on.node->name);
 }
 
-static enum kap_status not_found(struct kap_bind_target on, const struct kap_bind_call *call, char *hint,
-                                 struct kap_error *err)
+static enum kap_status fail_unknown_method(struct kap_bind_target on, const struct kap_bind_call *call, char *hint,
+                                           struct kap_error *err)
 {
     const struct kap_str name = call->name;
     const struct kap_node_type *function = find_udf(on.node, name);
-    const bool udf = function && !function->any_options; /* not where any name may be one: see kap_udf_unknown() */
-    const bool chain = find_chain(on.node, name), property = has_property(on, name);
+    const bool udf = function &&
+                     !function->accepts_any_option; /* not where any name may be one: see kap_udf_get_generic_type() */
+    const bool chain = find_chain_method(on.node, name), property = has_property(on, name);
     const char *kind = call->op == KAP_OP_PIPE  ? "chaining method"
                        : call->op == KAP_OP_DOT ? "property method"
                                                 : "dynamic method";
@@ -176,7 +177,7 @@ static enum kap_status not_found(struct kap_bind_target on, const struct kap_bin
         other = "dynamic method", op = '@';
 
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    add_shown(&shown, on);
+    add_target_type_name(&shown, on);
     if (other) {
         (void)kap_fail(err, KAP_EINVAL,
                        "no %s \"%.*s\" on %s, but %s does exist. Use '%c' operator instead: "
@@ -184,22 +185,22 @@ static enum kap_status not_found(struct kap_bind_target on, const struct kap_bin
                        kind, KAP_STR_ARG(name), shown.p, other, op, op, KAP_STR_ARG(name));
     } else {
         (void)kap_fail(err, KAP_EINVAL, "no method or property \"%.*s\" on %s", KAP_STR_ARG(name), shown.p);
-        suggest(on, call, hint);
+        suggest_method(on, call, hint);
     }
-    return at_place(call, KAP_EINVAL, err);
+    return add_position(call, KAP_EINVAL, err);
 }
 
 /* ---- calling ---- */
 
 /* More arguments than "(field string, unit duration)" names. */
-static enum kap_status check_most(const char *signature, size_t nargs, struct kap_error *err)
+static enum kap_status check_max_args(const char *signature, size_t nargs, struct kap_error *err)
 {
-    size_t most = strcmp(signature, "()") != 0;
+    size_t max_args = strcmp(signature, "()") != 0;
     for (const char *c = strchr(signature, ','); c; c = strchr(c + 1, ','))
-        most++;
-    if (nargs <= most || strstr(signature, "..."))
+        max_args++;
+    if (nargs <= max_args || strstr(signature, "..."))
         return KAP_OK;
-    return kap_fail(err, KAP_EINVAL, "too many arguments%s", most ? "" : ", it takes none");
+    return kap_fail(err, KAP_EINVAL, "too many arguments%s", max_args ? "" : ", it takes none");
 }
 
 /* Those of a UDF's options are values. */
@@ -215,18 +216,18 @@ static const struct kap_arg *copy_values(struct kap_arena *arena, const struct k
 }
 
 /* Records arguments that only the call has, see struct kap_graph_call. Secrets are not recorded. */
-static void record(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
+static void record_call(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
 {
     if (p ? !kap_prop_is_call(p) || p->secret : call->nargs == 0)
         return;
     const struct kap_graph *g = on.node->graph;
-    const bool stays = p && p->kind == KAP_PROP_VALUES;
-    struct kap_graph_call *kept = KAP_ARENA_NEW(stays ? g->arena : g->draft, struct kap_graph_call);
-    *kept = (struct kap_graph_call){ .handler = on.handler, .prop = p, .args = call->args, .nargs = call->nargs };
-    if (stays)
-        kept->args = copy_values(g->arena, call->args, call->nargs);
-    *on.node->calls_end = kept;
-    on.node->calls_end = &kept->next;
+    const bool is_permanent = p && p->kind == KAP_PROP_VALUES;
+    struct kap_graph_call *recorded = KAP_ARENA_NEW(is_permanent ? g->arena : g->draft, struct kap_graph_call);
+    *recorded = (struct kap_graph_call){ .handler = on.handler, .prop = p, .args = call->args, .nargs = call->nargs };
+    if (is_permanent)
+        recorded->args = copy_values(g->arena, call->args, call->nargs);
+    *on.node->calls_end = recorded;
+    on.node->calls_end = &recorded->next;
 }
 
 static enum kap_status call_chain(struct kap_bind_target on, const struct kap_node_type *type,
@@ -245,12 +246,12 @@ static enum kap_status call_chain(struct kap_bind_target on, const struct kap_no
             st = kap_fail(err, KAP_EINVAL, "too many arguments, it takes none");
     }
     if (st != KAP_OK)
-        return call_failed(on, call, st, err);
+        return fail_call(on, call, st, err);
     *ret = (struct kap_bind_target){ n, -1 };
     n->line = call->line;
     n->character = call->character;
     if (!type->expand)
-        record(*ret, NULL, call);
+        record_call(*ret, NULL, call);
     return KAP_OK;
 }
 
@@ -258,16 +259,16 @@ static enum kap_status call_property(struct kap_bind_target on, void *config, co
                                      const struct kap_bind_call *call, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    add_shown(&shown, on);
+    add_target_type_name(&shown, on);
     enum kap_status st = kap_property_check_count(p, shown.p, call->nargs, err);
     if (st != KAP_OK)
-        return at_place(call, st, err);
+        return add_position(call, st, err);
     st = kap_property_assign(config, on.node->graph->arena, p, call->args, call->nargs, err);
     if (st != KAP_OK && p->kind == KAP_PROP_VALUES) /* an option of a UDF says it all */
-        return at_place(call, st, err);
+        return add_position(call, st, err);
     if (st != KAP_OK)
-        return call_failed(on, call, st, err);
-    record(on, p, call);
+        return fail_call(on, call, st, err);
+    record_call(on, p, call);
     return KAP_OK;
 }
 
@@ -276,13 +277,13 @@ static enum kap_status call_handler(struct kap_bind_target on, const struct kap_
                                     struct kap_error *err)
 {
     const struct kap_graph_handler *h = kap_graph_add_handler(on.node, type);
-    enum kap_status st = check_most(type->signature, call->nargs, err);
+    enum kap_status st = check_max_args(type->signature, call->nargs, err);
     if (st == KAP_OK && type->args)
         st = type->args(h->options, on.node->graph->arena, call->args, call->nargs, err);
     if (st != KAP_OK)
-        return call_failed((struct kap_bind_target){ on.node, -1 }, call, st, err);
+        return fail_call((struct kap_bind_target){ on.node, -1 }, call, st, err);
     *ret = (struct kap_bind_target){ on.node, (int)on.node->nhandlers - 1 };
-    record(*ret, NULL, call);
+    record_call(*ret, NULL, call);
     return KAP_OK;
 }
 
@@ -295,11 +296,11 @@ static enum kap_status call_dot(struct kap_bind_target on, const struct kap_bind
     if (!p)
         p = kap_bind_find(on.node->type->props, call->name);
     if (p) {
-        const bool own = config == on.node->config;
-        const struct kap_bind_target owner = { on.node, own && on.handler >= 0 ? -1 : on.handler };
+        const bool is_node_property = config == on.node->config;
+        const struct kap_bind_target owner = { on.node, is_node_property && on.handler >= 0 ? -1 : on.handler };
         KAP_TRY(call_property(owner, config, p, call, err));
         *ret = on;
-        if (own && on.node->type->has_handlers && (p->kind == KAP_PROP_FLAG || p->kind == KAP_PROP_CALL))
+        if (is_node_property && on.node->type->has_handlers && (p->kind == KAP_PROP_FLAG || p->kind == KAP_PROP_CALL))
             ret->handler = KAP_BIND_DATA;
         return KAP_OK;
     }
@@ -308,16 +309,16 @@ static enum kap_status call_dot(struct kap_bind_target on, const struct kap_bind
         return call_handler(on, type, call, ret, err);
     if (kap_bind_name_is(call->name, "quiet")) {
         if (call->nargs > 0)
-            return call_failed(on, call, kap_fail(err, KAP_EINVAL, "too many arguments, it takes none"), err);
+            return fail_call(on, call, kap_fail(err, KAP_EINVAL, "too many arguments, it takes none"), err);
         on.node->quiet = true;
         *ret = on;
         return KAP_OK;
     }
-    if (on.node->type->any_options) {
+    if (on.node->type->accepts_any_option) {
         *ret = on;
         return KAP_OK;
     }
-    return not_found(on, call, hint, err);
+    return fail_unknown_method(on, call, hint, err);
 }
 
 enum kap_status kap_bind_call(struct kap_bind_target on, const struct kap_bind_call *call, struct kap_bind_target *ret,
@@ -330,7 +331,7 @@ enum kap_status kap_bind_call(struct kap_bind_target on, const struct kap_bind_c
         hint[0] = 0;
     if (call->op == KAP_OP_DOT)
         return call_dot(on, call, ret, hint, err);
-    const struct kap_node_type *type = call->op == KAP_OP_PIPE ? find_chain(on.node, call->name)
+    const struct kap_node_type *type = call->op == KAP_OP_PIPE ? find_chain_method(on.node, call->name)
                                                                : find_udf(on.node, call->name);
-    return type ? call_chain(on, type, call, ret, err) : not_found(on, call, hint, err);
+    return type ? call_chain(on, type, call, ret, err) : fail_unknown_method(on, call, hint, err);
 }

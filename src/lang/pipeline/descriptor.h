@@ -57,15 +57,15 @@ enum kap_prop_kind {
 
 struct kap_prop {
     enum kap_prop_kind kind;
-    bool secret;        /* redacted when shown */
-    bool sensitive;     /* may hold credentials: the API returns it, but the audit and the history hide it */
-    bool from_file;     /* of a configuration's table: its entries may stand in a file of their own, as secrets do */
-    bool is_template;   /* its texts are templates, checked when the object is */
-    bool keeps_end;     /* a text of many lines: the line end after the last one is part of it */
-    const char *name;   /* TICKscript spelling: "stateChangesOnly" */
-    const char *option; /* config / handler-file spelling: "state-changes-only"; NULL: not an option */
-    size_t offset;      /* of the member in the config struct */
-    const char *doc;    /* one sentence */
+    bool secret;      /* redacted when shown */
+    bool sensitive;   /* may hold credentials: the API returns it, but the audit and the history hide it */
+    bool from_file;   /* of a configuration's table: its entries may stand in a file of their own, as secrets do */
+    bool is_template; /* its texts are templates, checked when the object is */
+    bool keeps_final_newline; /* a text of many lines: the line end after the last one is part of it */
+    const char *name;         /* TICKscript spelling: "stateChangesOnly" */
+    const char *option;       /* config / handler-file spelling: "state-changes-only"; NULL: not an option */
+    size_t offset;            /* of the member in the config struct */
+    const char *doc;          /* one sentence */
     const char *sample; /* of a configuration's key: the sample sets it to this TOML; NULL: it shows the default */
     /* Of a string or a list of strings: values that begin with this name files that the server reads
      * (lang/pipeline/host.h). "": all values do. NULL: none does. */
@@ -84,10 +84,11 @@ struct kap_prop {
  * YAML and TOML, end with a line end that is no part of them. */
 static inline struct kap_str kap_prop_text(const struct kap_prop *p, struct kap_str s, struct kap_arena *arena)
 {
-    struct kap_str meant = s;
-    while (!p->keeps_end && meant.n && (meant.p[meant.n - 1] == '\n' || meant.p[meant.n - 1] == '\r'))
-        meant.n--;
-    return meant.n < s.n ? kap_arena_str(arena, meant) : s;
+    struct kap_str trimmed = s;
+    while (!p->keeps_final_newline && trimmed.n &&
+           (trimmed.p[trimmed.n - 1] == '\n' || trimmed.p[trimmed.n - 1] == '\r'))
+        trimmed.n--;
+    return trimmed.n < s.n ? kap_arena_str(arena, trimmed) : s;
 }
 
 /* It has no member of its own: its calls are what there is of it. */
@@ -148,7 +149,7 @@ struct kap_node_type {
     const struct kap_prop *props; /* ends with KAP_PROP_END; NULL: none */
     bool has_handlers;            /* alert: handler types are properties as well */
     bool no_children;             /* influxDBOut, kapacitorLoopback */
-    bool any_options;             /* accepts any option: a UDF that only the server knows */
+    bool accepts_any_option;      /* accepts any option: a UDF that only the server knows */
     bool uses_host;               /* runs a program: who defines it needs the right to that */
     bool survives_edits;          /* Its lineage has only its arguments, and neither properties nor parents. */
     /* Composite methods (deadman): build nodes below `parent` and return the node that the script continues with. */

@@ -22,17 +22,17 @@ void kap_graph_dot(const struct kap_graph *g, struct kap_str name, struct kap_bu
 
 struct dot_counters {
     struct kap_buf *out;
-    bool labels, any;
+    bool labels, has_written;
 };
 
 static void add_counter(void *to, const char *name, const char *value)
 {
     struct dot_counters *d = to;
     if (d->labels)
-        kap_buf_addf(d->out, "%s%s=%s", d->any ? "\\r" : "", name, value);
+        kap_buf_addf(d->out, "%s%s=%s", d->has_written ? "\\r" : "", name, value);
     else
         kap_buf_addf(d->out, "%s=\"%s\" ", name, value);
-    d->any = true;
+    d->has_written = true;
 }
 
 /* The edges from `n` to `to`. */

@@ -7,7 +7,7 @@
 
 #include <ctype.h>
 
-enum { GRAPH_BYTES = 1024 };
+enum { DEFAULT_ARENA_BYTES = 1024 };
 
 struct kap_graph_owned {
     struct kap_graph_owned *next;
@@ -17,7 +17,7 @@ struct kap_graph_owned {
 
 struct kap_graph *kap_graph_new(enum kap_task_type type)
 {
-    return kap_graph_new_for(type, GRAPH_BYTES);
+    return kap_graph_new_for(type, DEFAULT_ARENA_BYTES);
 }
 
 struct kap_graph *kap_graph_new_for(enum kap_task_type type, size_t bytes)
@@ -55,7 +55,7 @@ static void free_owned(struct kap_graph_owned **list)
 
 static void free_draft(struct kap_graph *g)
 {
-    free_owned(&g->drafted);
+    free_owned(&g->owned_by_draft);
     kap_arena_free(KAP_STEAL(g->draft));
 }
 
@@ -75,7 +75,7 @@ void kap_graph_unref(struct kap_graph *g)
     kap_free(g);
 }
 
-static void own(struct kap_graph_owned **list, void *p, void (*free_fn)(void *p))
+static void add_owned(struct kap_graph_owned **list, void *p, void (*free_fn)(void *p))
 {
     struct kap_graph_owned *o = KAP_NEW(struct kap_graph_owned);
     *o = (struct kap_graph_owned){ .next = *list, .p = p, .free_fn = free_fn };
@@ -84,15 +84,15 @@ static void own(struct kap_graph_owned **list, void *p, void (*free_fn)(void *p)
 
 void kap_graph_own(struct kap_graph *g, void *p, void (*free_fn)(void *p))
 {
-    own(&g->owned, p, free_fn);
+    add_owned(&g->owned, p, free_fn);
 }
 
 void kap_graph_own_draft(struct kap_graph *g, void *p, void (*free_fn)(void *p))
 {
-    own(&g->drafted, p, free_fn);
+    add_owned(&g->owned_by_draft, p, free_fn);
 }
 
-static void drop_calls(struct kap_graph_node *n)
+static void drop_draft_calls(struct kap_graph_node *n)
 {
     struct kap_graph_call **at = &n->calls;
     for (struct kap_graph_call *c = n->calls; c; c = c->next) {
@@ -109,13 +109,13 @@ void kap_graph_settle(struct kap_graph *g)
 {
     if (!g->draft)
         return;
-    kap_graph_find_lineages(g);
+    kap_graph_compute_lineages(g);
     for (size_t i = 0; i < g->n; i++)
-        drop_calls(g->nodes[i]);
+        drop_draft_calls(g->nodes[i]);
     free_draft(g);
 }
 
-void kap_graph_shown(struct kap_buf *b, const struct kap_node_type *type)
+void kap_graph_add_type_name(struct kap_buf *b, const struct kap_node_type *type)
 {
     kap_buf_adds(b, "*pipeline.");
     if (type->shown) {
@@ -128,7 +128,7 @@ void kap_graph_shown(struct kap_buf *b, const struct kap_node_type *type)
     kap_buf_adds(b, "Node");
 }
 
-static void name_node(struct kap_graph_node *n)
+static void assign_node_id(struct kap_graph_node *n)
 {
     n->id = n->graph->next_id++;
     n->name = kap_arena_printf(n->graph->arena, "%s%d", n->type->kind, n->id);
@@ -185,7 +185,7 @@ enum kap_status kap_graph_add(struct kap_graph *g, struct kap_graph_node *parent
     if (parent)
         KAP_TRY(kap_graph_link(parent, n, err));
     else
-        name_node(n);
+        assign_node_id(n);
     *ret = n;
     return KAP_OK;
 }
@@ -196,7 +196,7 @@ enum kap_status kap_graph_link(struct kap_graph_node *parent, struct kap_graph_n
         return kap_fail(err, KAP_ESTATE, "node %s has children, it cannot get another parent", child->name);
     append_node(&parent->children, &parent->nchildren, child);
     append_node(&child->parents, &child->nparents, parent);
-    name_node(child);
+    assign_node_id(child);
     return KAP_OK;
 }
 
@@ -216,19 +216,19 @@ struct kap_graph_handler *kap_graph_add_handler(struct kap_graph_node *node, con
 
 /* Depth-first, iterative: chains may be thousands of nodes long. Marks are kept beside the graph, which is
  * read-only. */
-struct visit {
+struct visit_frame {
     const struct kap_graph_node *node;
     size_t next_child;
 };
 
-static size_t visit(const struct kap_graph_node *root, bool *seen, struct visit *stack,
-                    const struct kap_graph_node **out, size_t nout)
+static size_t add_in_postorder(const struct kap_graph_node *root, bool *seen, struct visit_frame *stack,
+                               const struct kap_graph_node **out, size_t nout)
 {
     size_t depth = 0;
-    stack[depth++] = (struct visit){ root, 0 };
+    stack[depth++] = (struct visit_frame){ root, 0 };
     seen[root->index] = true;
     while (depth > 0) {
-        struct visit *v = &stack[depth - 1];
+        struct visit_frame *v = &stack[depth - 1];
         if (v->next_child == v->node->nchildren) {
             out[nout++] = v->node;
             depth--;
@@ -238,7 +238,7 @@ static size_t visit(const struct kap_graph_node *root, bool *seen, struct visit 
         if (seen[child->index])
             continue;
         seen[child->index] = true;
-        stack[depth++] = (struct visit){ child, 0 };
+        stack[depth++] = (struct visit_frame){ child, 0 };
     }
     return nout;
 }
@@ -247,11 +247,11 @@ const struct kap_graph_node **kap_graph_sorted(const struct kap_graph *g)
 {
     const struct kap_graph_node **out = KAP_ARRAY(const struct kap_graph_node *, g->n + 1);
     KAP_AUTO_FREE bool *seen = KAP_ARRAY(bool, g->n + 1);
-    KAP_AUTO_FREE struct visit *stack = KAP_ARRAY(struct visit, g->n + 1);
+    KAP_AUTO_FREE struct visit_frame *stack = KAP_ARRAY(struct visit_frame, g->n + 1);
     size_t n = 0;
     for (size_t i = g->n; i-- > 0;) { /* last source first, then reversed as a whole */
         if (g->nodes[i]->nparents == 0)
-            n = visit(g->nodes[i], seen, stack, out, n);
+            n = add_in_postorder(g->nodes[i], seen, stack, out, n);
     }
     for (size_t i = 0; i < n / 2; i++) {
         const struct kap_graph_node *swap = out[i];
@@ -274,7 +274,7 @@ enum kap_status kap_graph_check(const struct kap_graph *g, const struct kap_grap
     return st;
 }
 
-const struct kap_node_type *kap_registry_kind(const struct kap_registry *r, const char *kind)
+const struct kap_node_type *kap_registry_find_kind(const struct kap_registry *r, const char *kind)
 {
     for (const struct kap_node_type *const *t = r->nodes; *t; t++) {
         if (strcmp((*t)->kind, kind) == 0)

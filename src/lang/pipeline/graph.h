@@ -90,8 +90,8 @@ struct kap_graph {
     struct kap_dbrp *dbrps; /* what the task reads: of dbrp statements, else as it was defined */
     size_t ndbrps;
     struct kap_arena *arena;
-    struct kap_arena *draft;                 /* what is of no use to a task that runs; NULL: it is settled */
-    struct kap_graph_owned *owned, *drafted; /* see kap_graph_own() */
+    struct kap_arena *draft;                        /* what is of no use to a task that runs; NULL: it is settled */
+    struct kap_graph_owned *owned, *owned_by_draft; /* see kap_graph_own() */
     struct kap_plan *plan; /* by index of the node; NULL: it has not run yet. See stream/runtime/plan.h */
     uint32_t refs;         /* use the functions */
 };
@@ -124,8 +124,8 @@ enum kap_status kap_graph_check(const struct kap_graph *g, const struct kap_grap
  * Owned array of g->n borrowed nodes. */
 const struct kap_graph_node **kap_graph_sorted(const struct kap_graph *g) __attribute__((malloc));
 /* The type of a kind in the registry, e.g. "noop" for composite methods; NULL: none. */
-const struct kap_node_type *kap_registry_kind(const struct kap_registry *r, const char *kind);
+const struct kap_node_type *kap_registry_find_kind(const struct kap_registry *r, const char *kind);
 /* How messages name a node's type: "*pipeline.FromNode". */
-void kap_graph_shown(struct kap_buf *b, const struct kap_node_type *type);
+void kap_graph_add_type_name(struct kap_buf *b, const struct kap_node_type *type);
 
 #endif

@@ -46,7 +46,7 @@ struct kap_http_out {   /* a request to be sent; strings live in the arena given
 /* For the links in notifications: see alerts/notify/link.h. */
 struct kap_link_env {
     struct kap_strings consoles; /* URLs of the web page at several members; none: notifications have no links */
-    unsigned down;               /* bits of those whose member does not run */
+    unsigned down_mask;          /* bits of those whose member does not run */
     struct kap_str handler;      /* the ID of the handler that sends */
     bool is_summary;             /* the event stands for several */
     bool is_incident;            /* and their problems are of one incident, which can be acknowledged */
@@ -63,7 +63,7 @@ struct kap_handler_env { /* what a handler may use beside its options */
     const void *config;
     size_t nconfigs;
     struct kap_str hostname, server_id, cluster_id;
-    bool follows;               /* another member decides about alerts, or none does at the moment */
+    bool is_follower;           /* another member decides about alerts, or none does at the moment */
     struct kap_str api_url;     /* "http://localhost:9092/kapacitor/v1" */
     struct kap_str console_url; /* of {{ .Link }} */
     struct kap_link_env links;
@@ -74,31 +74,31 @@ struct kap_handler_env { /* what a handler may use beside its options */
     void (*find_rule_facts)(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
     /* send() asks when it has reached the endpoint, right before the event leaves, and now and then while it waits to be taken. False:
      * other members may deliver it, and it must not arrive from here: KAP_RETRY. NULL: it may always. */
-    bool (*may_leave)(void *attempt);
-    bool disabled;           /* by the configuration: it does nothing */
-    const atomic_bool *ends; /* the server does: who waits for long leaves off. NULL: it does not */
+    bool (*may_send)(void *attempt);
+    bool disabled;                  /* by the configuration: it does nothing */
+    const atomic_bool *is_stopping; /* the server does: who waits for long leaves off. NULL: it does not */
     /* What was sent, for the history, if it is neither an HTTP request nor the event's JSON. NULL: there is no
      * history. */
-    void (*say)(void *attempt, struct kap_str text);
+    void (*record_content)(void *attempt, struct kap_str text);
     void *attempt;
     /* it counts for how long the endpoint was reached: who holds connections finds out whether they still work */
-    bool careful;
+    bool must_verify_connection;
 };
 
-static inline bool kap_may_leave(const struct kap_handler_env *env)
+static inline bool kap_may_send(const struct kap_handler_env *env)
 {
-    return !env->may_leave || env->may_leave(env->attempt);
+    return !env->may_send || env->may_send(env->attempt);
 }
 
-static inline bool kap_server_ends(const struct kap_handler_env *env)
+static inline bool kap_server_is_stopping(const struct kap_handler_env *env)
 {
-    return env->ends && atomic_load(env->ends);
+    return env->is_stopping && atomic_load(env->is_stopping);
 }
 
-static inline void kap_say(const struct kap_handler_env *env, struct kap_str text)
+static inline void kap_record_content(const struct kap_handler_env *env, struct kap_str text)
 {
-    if (env->say)
-        env->say(env->attempt, text);
+    if (env->record_content)
+        env->record_content(env->attempt, text);
 }
 
 /* An option of the service's test, as the stock server names it. */
@@ -144,13 +144,13 @@ struct kap_handler_type {
     const struct kap_prop *props; /* TICKscript and file options */
     /* "{{" in an option means nothing: those of programs and of handlers that stay inside. In all others each text option
      * may be a template; it is rendered before build() or send(), or by the handler where its table says is_template. */
-    bool literal;
+    bool has_literal_options;
     /* File options that no table holds: maps, lists of objects. KAP_ENOTFOUND: none of that name. May be NULL. */
     enum kap_status (*option)(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                               struct kap_error *err);
     const char
         *options_shown; /* in messages about file options: "alert.LogHandlerConfig"; NULL: "KIND.HandlerConfig" */
-    const char *inline_failed; /* in front of what check() says about an inline handler; NULL: nothing */
+    const char *inline_error_prefix; /* in front of what check() says about an inline handler; NULL: nothing */
     /* What is wrong with an inline handler already when its script is defined; check() comes as the task starts. */
     enum kap_status (*check_script)(const void *options, struct kap_error *err);
     enum kap_status (*check)(const void *options, const struct kap_handler_env *env, struct kap_error *err);
@@ -170,15 +170,15 @@ struct kap_handler_type {
     bool config_many;      /* [[section]] */
     /* `global` alone already limits alerts to changes of the level, as in the stock server */
     bool global_is_changes_only;
-    bool wants_text;         /* a blank message is refused: it becomes "ID is LEVEL" */
-    bool sends_event;        /* send() does, as JSON, unless it says (kap_say) what else */
-    const char *config_name; /* with it: the key that names one of them, "workspace" */
-    size_t named_by;         /* offset in the options of the struct kap_str that says which */
+    bool requires_message;     /* a blank message is refused: it becomes "ID is LEVEL" */
+    bool sends_event;          /* send() does, as JSON, unless it says (kap_record_content) what else */
+    const char *config_name;   /* with it: the key that names one of them, "workspace" */
+    size_t config_name_offset; /* offset in the options of the struct kap_str that says which */
     /* delivery */
     enum kap_status (*build)(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err);
     /* the largest body that the service accepts: larger requests are sent without the event's data; 0: not known */
-    size_t body_bytes;
+    size_t max_body_bytes;
     /* Without a rule: a 2xx is sent; 408, 425, 429, 5xx and what has a Retry-After are tried again, all else is given up. */
     const struct kap_http_rule *rules; /* end with an empty one; may be NULL */
     /* members of a JSON answer that say what is wrong: "message,errors"; NULL: the service answers otherwise */
@@ -186,8 +186,9 @@ struct kap_handler_type {
     const char *pause_member; /* of a JSON answer: seconds to wait, beside the header Retry-After; may be NULL */
     /* An answer may say how the request would be taken: changes it, and it goes out again at once. May be NULL. */
     bool (*amend)(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena);
-    unsigned at_once; /* concurrent requests that the service accepts; 0: not known */
-    const char *gone; /* "HipChat ended in 2019": a warning when the handler is defined; NULL: the service exists */
+    unsigned max_concurrency; /* concurrent requests that the service accepts; 0: not known */
+    const char *
+        discontinued_warning; /* "HipChat ended in 2019": a warning when the handler is defined; NULL: the service exists */
     /* Why no event can arrive with these options, or with the configuration (options NULL): a warning at the start
      * and in the task's warnings. NULL: no reason is known. The function may be NULL. */
     const char *(*precheck)(const void *options, const void *config);
@@ -208,7 +209,7 @@ struct kap_handler_type {
                        int64_t now_ns);
     int64_t (*tick)(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns);
     /* On followers: the leader has logged an event without a task, which its copy of the handler may have published. May be NULL. */
-    void (*published)(const void *options, void *state, const struct kap_event *ev, int64_t now_ns);
+    void (*on_published)(const void *options, void *state, const struct kap_event *ev, int64_t now_ns);
     /* Lists the events in the state. collect() of these events and times makes an equal state. May be NULL. */
     void (*each_collected)(const void *options, const void *state,
                            void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx);

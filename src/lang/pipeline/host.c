@@ -65,7 +65,7 @@ enum kap_status kap_host_check_handler(struct kap_host_access has, const struct 
 }
 
 /* The values of a string or a list of strings. Returns their number. */
-static size_t values_of(const struct kap_prop *p, const void *object, const struct kap_str **ret)
+static size_t get_string_values(const struct kap_prop *p, const void *object, const struct kap_str **ret)
 {
     const void *member = (const char *)object + p->offset;
     if (p->kind == KAP_PROP_STRING) {
@@ -80,7 +80,7 @@ static size_t values_of(const struct kap_prop *p, const void *object, const stru
 static bool has_value(const struct kap_prop *p, const void *object, struct kap_str value)
 {
     const struct kap_str *values = NULL;
-    const size_t n = object ? values_of(p, object, &values) : 0;
+    const size_t n = object ? get_string_values(p, object, &values) : 0;
     for (size_t i = 0; i < n; i++)
         if (kap_str_eq(values[i], value))
             return true;
@@ -92,7 +92,7 @@ enum kap_status kap_host_check_paths(enum kap_host_right has, const struct kap_p
 {
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         const struct kap_str *values = NULL;
-        const size_t n = p->path_prefix ? values_of(p, object, &values) : 0;
+        const size_t n = p->path_prefix ? get_string_values(p, object, &values) : 0;
         for (size_t i = 0; i < n; i++) {
             bool is_new_path = values[i].n && kap_str_has_prefix(values[i], kap_str(p->path_prefix));
             for (size_t k = 0; k < ngranted && is_new_path; k++)

@@ -7,14 +7,14 @@
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
 
-static void json_lambda(struct kap_json *j, const struct kap_expr *e)
+static void write_lambda(struct kap_json *j, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_expr_format(&text, e);
     kap_json_str(j, kap_buf_str(&text));
 }
 
-static void json_strings(struct kap_json *j, const struct kap_strings *s)
+static void write_strings(struct kap_json *j, const struct kap_strings *s)
 {
     kap_json_array(j);
     for (size_t i = 0; i < s->n; i++)
@@ -22,9 +22,9 @@ static void json_strings(struct kap_json *j, const struct kap_strings *s)
     kap_json_array_end(j);
 }
 
-static void json_args(struct kap_json *j, const struct kap_arg *args, size_t nargs);
+static void write_args(struct kap_json *j, const struct kap_arg *args, size_t nargs);
 
-static void json_value(struct kap_json *j, const struct kap_value *v)
+static void write_value(struct kap_json *j, const struct kap_value *v)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     switch (v->type) {
@@ -43,57 +43,58 @@ static void json_value(struct kap_json *j, const struct kap_value *v)
     kap_json_null(j);
 }
 
-static void json_arg(struct kap_json *j, const struct kap_arg *a)
+static void write_arg(struct kap_json *j, const struct kap_arg *a)
 {
     switch (a->kind) {
-    case KAP_ARG_LAMBDA: json_lambda(j, a->lambda); return;
+    case KAP_ARG_LAMBDA: write_lambda(j, a->lambda); return;
     case KAP_ARG_NODE: kap_json_cstr(j, a->node->name); return;
     case KAP_ARG_STAR: kap_json_cstr(j, "*"); return;
-    case KAP_ARG_LIST: json_args(j, a->list, a->nlist); return;
+    case KAP_ARG_LIST: write_args(j, a->list, a->nlist); return;
     case KAP_ARG_VALUE:
-    case KAP_ARG_FIELD: json_value(j, &a->value); return;
+    case KAP_ARG_FIELD: write_value(j, &a->value); return;
     case KAP_ARG_TIME:
         kap_json_array(j);
-        json_value(j, &a->value);
-        json_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = a->offset_ns });
+        write_value(j, &a->value);
+        write_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = a->offset_ns });
         kap_json_array_end(j);
         return;
     }
 }
 
-static void json_args(struct kap_json *j, const struct kap_arg *args, size_t nargs)
+static void write_args(struct kap_json *j, const struct kap_arg *args, size_t nargs)
 {
     kap_json_array(j);
     for (size_t i = 0; i < nargs; i++)
-        json_arg(j, &args[i]);
+        write_arg(j, &args[i]);
     kap_json_array_end(j);
 }
 
 /* `handler`: its index; -1: the node itself, KAP_BIND_DATA: the same with what was said after a property that is no plain one. */
-static bool is_on(const struct kap_graph_call *c, int handler)
+static bool is_call_on(const struct kap_graph_call *c, int handler)
 {
     return c->handler == handler || (handler == KAP_BIND_DATA && c->handler < 0);
 }
 
 /* All calls of a property; nothing when there were none. */
-static void json_calls(struct kap_json *j, const struct kap_prop *p, const struct kap_graph_call *calls, int handler)
+static void write_property_calls(struct kap_json *j, const struct kap_prop *p, const struct kap_graph_call *calls,
+                                 int handler)
 {
     bool any = false;
     for (const struct kap_graph_call *c = calls; c; c = c->next) {
-        if (c->prop != p || !is_on(c, handler))
+        if (c->prop != p || !is_call_on(c, handler))
             continue;
         if (!any) {
             kap_json_key(j, p->name);
             kap_json_array(j);
         }
         any = true;
-        json_args(j, c->args, c->nargs);
+        write_args(j, c->args, c->nargs);
     }
     if (any)
         kap_json_array_end(j);
 }
 
-static void json_member(struct kap_json *j, const struct kap_prop *p, const void *config)
+static void write_plain_property(struct kap_json *j, const struct kap_prop *p, const void *config)
 {
     const void *m = (const char *)config + p->offset;
     if (p->kind == KAP_PROP_LAMBDA && !*(const struct kap_expr *const *)m)
@@ -101,30 +102,32 @@ static void json_member(struct kap_json *j, const struct kap_prop *p, const void
     kap_json_key(j, p->name);
     switch (p->kind) {
     case KAP_PROP_INT: kap_json_i64(j, *(const int64_t *)m); break;
-    case KAP_PROP_DURATION: json_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = *(const int64_t *)m }); break;
+    case KAP_PROP_DURATION:
+        write_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = *(const int64_t *)m });
+        break;
     case KAP_PROP_FLOAT: kap_json_f64(j, *(const double *)m); break;
     case KAP_PROP_STRING: kap_json_str(j, *(const struct kap_str *)m); break;
     case KAP_PROP_BOOL:
     case KAP_PROP_FLAG: kap_json_bool(j, *(const bool *)m); break;
-    case KAP_PROP_LAMBDA: json_lambda(j, *(const struct kap_expr *const *)m); break;
-    default: json_strings(j, m); break;
+    case KAP_PROP_LAMBDA: write_lambda(j, *(const struct kap_expr *const *)m); break;
+    default: write_strings(j, m); break;
     }
 }
 
 /* Of the method that made a node (handler -1) or one of its handlers. */
-static void json_arguments(struct kap_json *j, const struct kap_graph_node *n, int handler)
+static void write_creation_args(struct kap_json *j, const struct kap_graph_node *n, int handler)
 {
     for (const struct kap_graph_call *c = n->calls; c; c = c->next) {
         if (c->prop || c->handler != handler)
             continue;
         kap_json_key(j, "arguments");
-        json_args(j, c->args, c->nargs);
+        write_args(j, c->args, c->nargs);
     }
 }
 
 /* `config` is the struct of the node or handler. */
-static void json_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
-                            const struct kap_prop *props, const void *config)
+static void write_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
+                             const struct kap_prop *props, const void *config)
 {
     kap_json_key(j, "properties");
     kap_json_object(j);
@@ -132,9 +135,9 @@ static void json_properties(struct kap_json *j, const struct kap_graph_node *n, 
         if (!p->name || p->secret)
             continue;
         if (kap_prop_is_call(p))
-            json_calls(j, p, n->calls, handler);
+            write_property_calls(j, p, n->calls, handler);
         else
-            json_member(j, p, config);
+            write_plain_property(j, p, config);
     }
     if (handler < 0 && n->quiet) {
         kap_json_member_bool(j, "quiet", true);
@@ -142,30 +145,30 @@ static void json_properties(struct kap_json *j, const struct kap_graph_node *n, 
     kap_json_object_end(j);
 }
 
-static void json_handlers(struct kap_json *j, const struct kap_graph_node *n)
+static void write_handlers(struct kap_json *j, const struct kap_graph_node *n)
 {
     kap_json_key(j, "handlers");
     kap_json_array(j);
     for (size_t i = 0; i < n->nhandlers; i++) {
         kap_json_object(j);
         kap_json_member_cstr(j, "type", n->handlers[i].type->method);
-        json_arguments(j, n, (int)i);
-        json_properties(j, n, (int)i, n->handlers[i].type->props, n->handlers[i].options);
+        write_creation_args(j, n, (int)i);
+        write_properties(j, n, (int)i, n->handlers[i].type->props, n->handlers[i].options);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
 }
 
-static void json_node(struct kap_json *j, const struct kap_graph_node *n)
+static void write_node(struct kap_json *j, const struct kap_graph_node *n)
 {
     kap_json_object(j);
     kap_json_member_i64(j, "id", n->id);
     kap_json_member_cstr(j, "type", n->type->kind);
     kap_json_member_cstr(j, "name", n->name);
-    json_arguments(j, n, -1);
-    json_properties(j, n, KAP_BIND_DATA, n->type->props, n->config);
+    write_creation_args(j, n, -1);
+    write_properties(j, n, KAP_BIND_DATA, n->type->props, n->config);
     if (n->type->has_handlers)
-        json_handlers(j, n);
+        write_handlers(j, n);
     kap_json_object_end(j);
 }
 
@@ -176,7 +179,7 @@ void kap_graph_json(const struct kap_graph *g, struct kap_json *j)
     kap_json_key(j, "nodes");
     kap_json_array(j);
     for (size_t i = 0; i < g->n; i++)
-        json_node(j, sorted[i]);
+        write_node(j, sorted[i]);
     kap_json_array_end(j);
     kap_json_key(j, "edges");
     kap_json_array(j);
@@ -192,7 +195,7 @@ void kap_graph_json(const struct kap_graph *g, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-void kap_graph_find_lineages(struct kap_graph *g)
+void kap_graph_compute_lineages(struct kap_graph *g)
 {
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -204,9 +207,9 @@ void kap_graph_find_lineages(struct kap_graph *g)
         kap_json_object(&j);
         kap_json_member_cstr(&j, "type", n->type->kind);
         if (n->nparents <= 1) /* else the arguments are nodes, by names that may change: the parents */
-            json_arguments(&j, n, -1);
+            write_creation_args(&j, n, -1);
         if (!n->type->survives_edits)
-            json_properties(&j, n, -1, n->type->props, n->config);
+            write_properties(&j, n, -1, n->type->props, n->config);
         kap_json_key(&j, "parents");
         kap_json_array(&j);
         for (size_t p = 0; p < n->nparents && !n->type->survives_edits; p++)

@@ -14,6 +14,6 @@ void kap_graph_json(const struct kap_graph *g, struct kap_json *j);
 /* The lineage of each node: a hash of the node and of all nodes that data pass on their way to it. Nodes of two
  * graphs with the same lineage produce the same output from the same data, so one can continue with the state of
  * the other. Handlers do not count. */
-void kap_graph_find_lineages(struct kap_graph *g);
+void kap_graph_compute_lineages(struct kap_graph *g);
 
 #endif

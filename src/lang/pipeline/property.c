@@ -9,14 +9,14 @@
 #include <ctype.h>
 
 /* toupper() would look up the locale for each of the many names that a search compares. */
-static int capital(char c)
+static int ascii_upper(char c)
 {
     return c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c;
 }
 
 bool kap_bind_name_is(struct kap_str name, const char *method)
 {
-    if (name.n == 0 || capital(name.p[0]) != capital(method[0]))
+    if (name.n == 0 || ascii_upper(name.p[0]) != ascii_upper(method[0]))
         return false;
     return name.n == strlen(method) && memcmp(name.p + 1, method + 1, name.n - 1) == 0;
 }
@@ -47,7 +47,7 @@ const struct kap_prop *kap_bind_find(const struct kap_prop *props, struct kap_st
 
 /* ---- setting one ---- */
 
-static const char *wanted(enum kap_prop_kind kind)
+static const char *describe_expected(enum kap_prop_kind kind)
 {
     switch (kind) {
     case KAP_PROP_INT: return "an int";
@@ -59,7 +59,7 @@ static const char *wanted(enum kap_prop_kind kind)
     }
 }
 
-static void describe(struct kap_buf *b, const struct kap_arg *a)
+static void describe_arg(struct kap_buf *b, const struct kap_arg *a)
 {
     switch (a->kind) {
     case KAP_ARG_LAMBDA: kap_buf_adds(b, "a lambda expression"); return;
@@ -86,11 +86,12 @@ static void describe(struct kap_buf *b, const struct kap_arg *a)
     }
 }
 
-static enum kap_status wrong_type(const struct kap_prop *p, const struct kap_arg *a, struct kap_error *err)
+static enum kap_status fail_wrong_type(const struct kap_prop *p, const struct kap_arg *a, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { .max = 512 };
-    describe(&b, a);
-    return kap_fail(err, KAP_EINVAL, "cannot use %.*s, it wants %s", KAP_STR_ARG(kap_buf_str(&b)), wanted(p->kind));
+    describe_arg(&b, a);
+    return kap_fail(err, KAP_EINVAL, "cannot use %.*s, it wants %s", KAP_STR_ARG(kap_buf_str(&b)),
+                    describe_expected(p->kind));
 }
 
 static enum kap_status set_strings(struct kap_strings *s, struct kap_arena *arena, const struct kap_prop *p,
@@ -100,12 +101,12 @@ static enum kap_status set_strings(struct kap_strings *s, struct kap_arena *aren
         return kap_fail(err, KAP_EINVAL, "%s expects one string", p->name);
     for (size_t i = 0; i < nargs; i++) {
         if (args[i].kind != KAP_ARG_VALUE || args[i].value.type != KAP_STRING)
-            return wrong_type(p, &args[i], err);
+            return fail_wrong_type(p, &args[i], err);
     }
     if (p->kind != KAP_PROP_STRINGS_ADD)
         *s = (struct kap_strings){ 0 };
     for (size_t i = 0; i < nargs; i++) {
-        s->v = KAP_ARENA_ROOM(arena, s->v, s->n);
+        s->v = KAP_ARENA_GROW(arena, s->v, s->n);
         s->v[s->n++] = kap_arena_str(arena, args[i].value.s);
     }
     return KAP_OK;
@@ -116,7 +117,7 @@ static enum kap_status assign_one(void *member, struct kap_arena *arena, const s
 {
     if (p->kind == KAP_PROP_LAMBDA) {
         if (a->kind != KAP_ARG_LAMBDA)
-            return wrong_type(p, a, err);
+            return fail_wrong_type(p, a, err);
         *(const struct kap_expr **)member = a->lambda;
         return KAP_OK;
     }
@@ -125,7 +126,7 @@ static enum kap_status assign_one(void *member, struct kap_arena *arena, const s
         [KAP_PROP_BOOL] = KAP_BOOL, [KAP_PROP_DURATION] = KAP_DURATION,
     };
     if (a->kind != KAP_ARG_VALUE || a->value.type != types[p->kind])
-        return wrong_type(p, a, err);
+        return fail_wrong_type(p, a, err);
     switch (p->kind) {
     case KAP_PROP_INT:
     case KAP_PROP_DURATION: *(int64_t *)member = a->value.i; break;
@@ -136,7 +137,7 @@ static enum kap_status assign_one(void *member, struct kap_arena *arena, const s
     return KAP_OK;
 }
 
-static bool takes_one(enum kap_prop_kind kind)
+static bool takes_one_arg(enum kap_prop_kind kind)
 {
     return kind == KAP_PROP_INT || kind == KAP_PROP_FLOAT || kind == KAP_PROP_STRING || kind == KAP_PROP_BOOL ||
            kind == KAP_PROP_DURATION || kind == KAP_PROP_LAMBDA;
@@ -145,17 +146,17 @@ static bool takes_one(enum kap_prop_kind kind)
 enum kap_status kap_property_check_count(const struct kap_prop *p, const char *shown, size_t nargs,
                                          struct kap_error *err)
 {
-    if (!takes_one(p->kind) || nargs == 1)
+    if (!takes_one_arg(p->kind) || nargs == 1)
         return KAP_OK;
     if (nargs == 0)
         return kap_fail(err, KAP_EINVAL, "missing argument to set property %c%s on %s, it wants %s",
-                        toupper((unsigned char)p->name[0]), p->name + 1, shown, wanted(p->kind));
+                        toupper((unsigned char)p->name[0]), p->name + 1, shown, describe_expected(p->kind));
     return kap_fail(err, KAP_EINVAL, "too many arguments to set property %c%s on %s",
                     toupper((unsigned char)p->name[0]), p->name + 1, shown);
 }
 
 /* As the protocol of UDFs calls them. */
-static const char *value_type(enum kap_type t)
+static const char *udf_type_name(enum kap_type t)
 {
     switch (t) {
     case KAP_BOOL: return "BOOL";
@@ -167,8 +168,8 @@ static const char *value_type(enum kap_type t)
     }
 }
 
-static enum kap_status check_values(const struct kap_prop *p, const struct kap_arg *args, size_t nargs,
-                                    struct kap_error *err)
+static enum kap_status check_udf_args(const struct kap_prop *p, const struct kap_arg *args, size_t nargs,
+                                      struct kap_error *err)
 {
     if (nargs != p->ntypes)
         return kap_fail(err, KAP_EINVAL, "unexpected number of args to %s, got %zu expected %zu", p->name, nargs,
@@ -176,8 +177,8 @@ static enum kap_status check_values(const struct kap_prop *p, const struct kap_a
     for (size_t i = 0; i < nargs; i++) {
         const enum kap_type got = args[i].kind == KAP_ARG_VALUE ? args[i].value.type : KAP_MISSING;
         if (got != p->types[i])
-            return kap_fail(err, KAP_EINVAL, "unexpected arg to %s, got %s expected %s", p->name, value_type(got),
-                            value_type(p->types[i]));
+            return kap_fail(err, KAP_EINVAL, "unexpected arg to %s, got %s expected %s", p->name, udf_type_name(got),
+                            udf_type_name(p->types[i]));
     }
     return KAP_OK;
 }
@@ -186,7 +187,7 @@ enum kap_status kap_property_assign(void *config, struct kap_arena *arena, const
                                     const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     if (p->kind == KAP_PROP_VALUES)
-        return check_values(p, args, nargs, err);
+        return check_udf_args(p, args, nargs, err);
     void *member = (char *)config + p->offset;
     if (p->kind == KAP_PROP_CALL)
         return p->set(member, arena, args, nargs, err);

@@ -140,7 +140,7 @@ const struct kap_tmethod *kap_tmethod_find_alertmanager(struct kap_tvalue of, st
         { alerts_type, { KAP_T_LIST, 0, "Firing", list_firing } },
         { alerts_type, { KAP_T_LIST, 0, "Resolved", list_resolved } },
     };
-    const char *type = kap_t_type(of);
+    const char *type = kap_t_type_name(of);
     for (size_t i = 0; i < KAP_COUNT(methods); i++)
         if (methods[i].type == type && kap_str_is(name, methods[i].method.name))
             return &methods[i].method;
@@ -159,7 +159,7 @@ static KAP_T_FN(fn_join)
             kap_buf_add(&b, a[0].s);
         kap_buf_add(&b, a[1].list->v[i].s);
     }
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 static KAP_T_FN(fn_string_slice)

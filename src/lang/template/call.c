@@ -10,7 +10,7 @@ bool kap_t_fail(struct kap_tcall *c, const char *fmt, ...)
     return false;
 }
 
-bool kap_t_give(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret)
+bool kap_t_return_text(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret)
 {
     const bool failed = b->failed;
     *ret = kap_t_str(kap_arena_str(c->arena, kap_buf_str(b)));
@@ -20,6 +20,6 @@ bool kap_t_give(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret)
 
 bool kap_t_require_type(struct kap_tcall *c, struct kap_tvalue v, const char *type)
 {
-    return strcmp(kap_t_type(v), type) == 0 ||
-           kap_t_fail(c, "wrong type for value; expected %s; got %s", type, kap_t_type(v));
+    return strcmp(kap_t_type_name(v), type) == 0 ||
+           kap_t_fail(c, "wrong type for value; expected %s; got %s", type, kap_t_type_name(v));
 }

@@ -4,7 +4,7 @@
 KAP_T_FN(kap_fn_and)
 {
     size_t i = 0;
-    while (i + 1 < n && kap_t_truth(a[i]))
+    while (i + 1 < n && kap_t_is_true(a[i]))
         i++;
     *ret = a[i];
     return true;
@@ -13,7 +13,7 @@ KAP_T_FN(kap_fn_and)
 KAP_T_FN(kap_fn_or)
 {
     size_t i = 0;
-    while (i + 1 < n && !kap_t_truth(a[i]))
+    while (i + 1 < n && !kap_t_is_true(a[i]))
         i++;
     *ret = a[i];
     return true;
@@ -21,7 +21,7 @@ KAP_T_FN(kap_fn_or)
 
 KAP_T_FN(kap_fn_not)
 {
-    *ret = kap_t_bool(!kap_t_truth(a[0]));
+    *ret = kap_t_bool(!kap_t_is_true(a[0]));
     return true;
 }
 
@@ -33,7 +33,7 @@ static struct kap_tvalue widen_integer(const struct kap_tcall *c, struct kap_tva
     return v;
 }
 
-static bool comparable(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y)
+static bool check_comparable(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y)
 {
     if (kap_t_basic(x) == KAP_T_BASIC_NONE || kap_t_basic(y) == KAP_T_BASIC_NONE)
         return kap_t_fail(c, "invalid type for comparison");
@@ -42,7 +42,7 @@ static bool comparable(struct kap_tcall *c, struct kap_tvalue x, struct kap_tval
     return true;
 }
 
-static bool equal(struct kap_tvalue x, struct kap_tvalue y)
+static bool are_basics_equal(struct kap_tvalue x, struct kap_tvalue y)
 {
     switch (kap_t_basic(x)) {
     case KAP_T_BASIC_BOOL: return x.b == y.b;
@@ -54,40 +54,41 @@ static bool equal(struct kap_tvalue x, struct kap_tvalue y)
     return false;
 }
 
-static bool same(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret);
+static bool test_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret);
 
 /* Times and structs, as Go's == has them; a map cannot be compared. */
-static bool identical(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+static bool test_compounds_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
     if (x.kind == KAP_T_MAP || x.kind == KAP_T_LIST || y.kind == KAP_T_MAP || y.kind == KAP_T_LIST)
-        return kap_t_fail(c, "uncomparable type %s", kap_t_type(x.kind == KAP_T_MAP || x.kind == KAP_T_LIST ? x : y));
-    *ret = x.kind == y.kind && strcmp(kap_t_type(x), kap_t_type(y)) == 0;
+        return kap_t_fail(c, "uncomparable type %s",
+                          kap_t_type_name(x.kind == KAP_T_MAP || x.kind == KAP_T_LIST ? x : y));
+    *ret = x.kind == y.kind && strcmp(kap_t_type_name(x), kap_t_type_name(y)) == 0;
     if (!*ret || x.kind == KAP_T_TIME) {
         *ret = *ret && x.i == y.i;
         return true;
     }
     for (size_t i = 0; i < x.st->n; i++) {
-        bool one;
-        if (!same(c, x.st->v[i].v, y.st->v[i].v, &one))
+        bool is_field_equal;
+        if (!test_equal(c, x.st->v[i].v, y.st->v[i].v, &is_field_equal))
             return false;
-        *ret &= one;
+        *ret &= is_field_equal;
     }
     return true;
 }
 
 /* False: the two cannot be compared. What is missing equals nothing else. */
-static bool same(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+static bool test_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
     *ret = kap_t_is_nil(x) && kap_t_is_nil(y);
     if (kap_t_is_nil(x) || kap_t_is_nil(y))
         return true;
     if (kap_t_basic(x) == KAP_T_BASIC_NONE && kap_t_basic(y) == KAP_T_BASIC_NONE)
-        return identical(c, x, y, ret);
+        return test_compounds_equal(c, x, y, ret);
     x = widen_integer(c, x, y);
     y = widen_integer(c, y, x);
-    if (!comparable(c, x, y))
+    if (!check_comparable(c, x, y))
         return false;
-    *ret = equal(x, y);
+    *ret = are_basics_equal(x, y);
     return true;
 }
 
@@ -97,7 +98,7 @@ KAP_T_FN(kap_fn_eq)
     if (n < 2)
         return kap_t_fail(c, "missing argument for comparison");
     for (size_t i = 1; i < n && !any; i++) {
-        if (!same(c, a[0], a[i], &any))
+        if (!test_equal(c, a[0], a[i], &any))
             return false;
     }
     *ret = kap_t_bool(any);
@@ -107,15 +108,15 @@ KAP_T_FN(kap_fn_eq)
 KAP_T_FN(kap_fn_ne)
 {
     bool equals;
-    if (!same(c, a[0], a[1], &equals))
+    if (!test_equal(c, a[0], a[1], &equals))
         return false;
     *ret = kap_t_bool(!equals);
     return true;
 }
 
-static bool less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+static bool test_less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
-    if (!comparable(c, x, y))
+    if (!check_comparable(c, x, y))
         return false;
     switch (kap_t_basic(x)) {
     case KAP_T_BASIC_INT: *ret = x.i < y.i; return true;
@@ -126,39 +127,39 @@ static bool less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, 
 }
 
 /* The smaller one of each pair comes first; le and ge of floats with NaN are Go's: less or equal. */
-static bool ordered(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool or_equal,
-                    struct kap_tvalue *ret)
+static bool test_order(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool or_equal,
+                       struct kap_tvalue *ret)
 {
     bool b = false;
     x = widen_integer(c, x, y);
     y = widen_integer(c, y, x);
-    if (!less(c, x, y, &b))
+    if (!test_less(c, x, y, &b))
         return false;
-    *ret = kap_t_bool(b || (or_equal && equal(x, y)));
+    *ret = kap_t_bool(b || (or_equal && are_basics_equal(x, y)));
     return true;
 }
 
 KAP_T_FN(kap_fn_lt)
 {
-    return ordered(c, a[0], a[1], false, ret);
+    return test_order(c, a[0], a[1], false, ret);
 }
 KAP_T_FN(kap_fn_le)
 {
-    return ordered(c, a[0], a[1], true, ret);
+    return test_order(c, a[0], a[1], true, ret);
 }
 
-static bool not(bool good, struct kap_tvalue *v)
+static bool negate_result(bool ok, struct kap_tvalue *v)
 {
-    if (good)
+    if (ok)
         v->b = !v->b;
-    return good;
+    return ok;
 }
 
 KAP_T_FN(kap_fn_gt)
 {
-    return not(ordered(c, a[0], a[1], true, ret), ret);
+    return negate_result(test_order(c, a[0], a[1], true, ret), ret);
 }
 KAP_T_FN(kap_fn_ge)
 {
-    return not(ordered(c, a[0], a[1], false, ret), ret);
+    return negate_result(test_order(c, a[0], a[1], false, ret), ret);
 }

@@ -9,7 +9,7 @@
 
 static const char *const element_names[] = { "", "script", "style", "textarea", "title" };
 
-bool kap_page_same(struct kap_page a, struct kap_page b)
+bool kap_page_equals(struct kap_page a, struct kap_page b)
 {
     return a.state == b.state && a.delim == b.delim && a.url == b.url && a.js == b.js && a.attr == b.attr &&
            a.element == b.element;
@@ -18,7 +18,7 @@ bool kap_page_same(struct kap_page a, struct kap_page b)
 /* --- transitions: each takes literal text in a context, changes the context, returns the bytes consumed --- */
 
 /* "a", "h1", "svg:a", "x-y" */
-static size_t tag_name(struct kap_str s, size_t i, enum kap_page_element *element)
+static size_t read_tag_name(struct kap_str s, size_t i, enum kap_page_element *element)
 {
     const size_t start = i;
     *element = EL_NONE;
@@ -36,7 +36,7 @@ static size_t tag_name(struct kap_str s, size_t i, enum kap_page_element *elemen
     return i;
 }
 
-static size_t in_text(struct kap_page *c, struct kap_str s)
+static size_t scan_text(struct kap_page *c, struct kap_str s)
 {
     for (size_t i = 0;;) {
         i = page_find_any(s, i, "<");
@@ -46,51 +46,52 @@ static size_t in_text(struct kap_page *c, struct kap_str s)
             *c = (struct kap_page){ .state = ST_COMMENT };
             return i + 4;
         }
-        const bool end = s.p[++i] == '/';
-        i += end;
+        const bool is_end_tag = s.p[++i] == '/';
+        i += is_end_tag;
         enum kap_page_element element;
-        const size_t j = tag_name(s, i, &element);
+        const size_t j = read_tag_name(s, i, &element);
         if (j != i) {
-            *c = (struct kap_page){ .state = ST_TAG, .element = end ? EL_NONE : element };
+            *c = (struct kap_page){ .state = ST_TAG, .element = is_end_tag ? EL_NONE : element };
             return j;
         }
     }
 }
 
 /* End of the name of an attribute; a quote or '<' in it is a mistake that a browser would make something else of. */
-static size_t attr_name(struct kap_page *c, struct kap_str s, size_t i)
+static size_t find_attr_name_end(struct kap_page *c, struct kap_str s, size_t i)
 {
     i = page_find_any(s, i, PAGE_SPACES "=>'\"<");
-    return i < s.n && page_in(s.p[i], "'\"<") ? page_mistake(c, "a quote or '<' in the name of an attribute", i) : i;
+    return i < s.n && page_is_one_of(s.p[i], "'\"<") ? page_fail(c, "a quote or '<' in the name of an attribute", i)
+                                                     : i;
 }
 
-static size_t in_tag(struct kap_page *c, struct kap_str s)
+static size_t scan_tag(struct kap_page *c, struct kap_str s)
 {
-    static const enum kap_page_state content[] = { ST_TEXT, ST_JS, ST_CSS, ST_RCDATA, ST_RCDATA };
+    static const enum kap_page_state content_states[] = { ST_TEXT, ST_JS, ST_CSS, ST_RCDATA, ST_RCDATA };
     const size_t i = page_skip_space(s, 0);
     if (i == s.n)
         return s.n;
     if (s.p[i] == '>') {
-        *c = (struct kap_page){ .state = content[c->element], .element = c->element };
+        *c = (struct kap_page){ .state = content_states[c->element], .element = c->element };
         return i + 1;
     }
-    const size_t j = attr_name(c, s, i);
-    if (c->mistake)
+    const size_t j = find_attr_name_end(c, s, i);
+    if (c->error)
         return j;
     if (j == i)
-        return page_mistake(c, "expected space, the name of an attribute or the end of the tag", i);
+        return page_fail(c, "expected space, the name of an attribute or the end of the tag", i);
     const struct kap_str name = kap_strn(s.p + i, j - i);
-    const enum kap_page_attr attr = kap_page_attr(name);
+    const enum kap_page_attr attr = kap_page_classify_attr(name);
     *c = (struct kap_page){ .state = j == s.n ? ST_ATTR_NAME : ST_AFTER_NAME, .element = c->element };
     c->attr = c->element == EL_SCRIPT && kap_str_is_nocase(name, "type") ? ATTR_SCRIPT_TYPE
-              : attr == ATTR_SECRET                                      ? ATTR_PLAIN
+              : attr == ATTR_SENSITIVE                                   ? ATTR_PLAIN
                                                                          : attr;
     return j;
 }
 
 static const enum kap_page_state value_states[] = { ST_ATTR, ST_JS, ST_CSS, ST_URL, ST_SRCSET, ST_ATTR };
 
-static size_t in_before_value(struct kap_page *c, struct kap_str s)
+static size_t scan_before_value(struct kap_page *c, struct kap_str s)
 {
     const size_t i = page_skip_space(s, 0);
     if (i == s.n)
@@ -100,10 +101,10 @@ static size_t in_before_value(struct kap_page *c, struct kap_str s)
     return i + (c->delim != DELIM_SPACE);
 }
 
-static size_t in_name(struct kap_page *c, struct kap_str s)
+static size_t scan_attr_name(struct kap_page *c, struct kap_str s)
 {
     if (c->state == ST_ATTR_NAME) {
-        const size_t end = attr_name(c, s, 0);
+        const size_t end = find_attr_name_end(c, s, 0);
         if (end < s.n)
             c->state = ST_AFTER_NAME;
         return end;
@@ -111,18 +112,18 @@ static size_t in_name(struct kap_page *c, struct kap_str s)
     const size_t i = page_skip_space(s, 0);
     if (i == s.n)
         return s.n;
-    const bool value = s.p[i] == '=';
-    c->state = value ? ST_BEFORE_VALUE : ST_TAG;
-    return i + value;
+    const bool has_value = s.p[i] == '=';
+    c->state = has_value ? ST_BEFORE_VALUE : ST_TAG;
+    return i + has_value;
 }
 
-static size_t in_comment(struct kap_page *c, struct kap_str s)
+static size_t scan_code_comment(struct kap_page *c, struct kap_str s)
 {
     const bool block = c->state == ST_JS_BLOCK || c->state == ST_CSS_BLOCK;
     const bool js = c->state == ST_JS_BLOCK || c->state == ST_JS_LINE;
     size_t i = block ? page_find(s, 0, "*/") : page_find_any(s, 0, js ? "\n\r" : "\n\f\r");
     for (size_t k = 0; js && !block && k < i; k++)
-        if (page_line_separator(s, k))
+        if (page_is_line_separator(s, k))
             i = k;
     if (i == s.n)
         return s.n;
@@ -130,7 +131,7 @@ static size_t in_comment(struct kap_page *c, struct kap_str s)
     return block ? i + 2 : i;
 }
 
-static size_t in_page_comment(struct kap_page *c, struct kap_str s)
+static size_t scan_html_comment(struct kap_page *c, struct kap_str s)
 {
     const size_t i = page_find(s, 0, "-->");
     if (i == s.n)
@@ -139,32 +140,32 @@ static size_t in_page_comment(struct kap_page *c, struct kap_str s)
     return i + 3;
 }
 
-static size_t advance(struct kap_page *c, struct kap_str s)
+static size_t scan_in_state(struct kap_page *c, struct kap_str s)
 {
     switch (c->state) {
-    case ST_TEXT: return in_text(c, s);
-    case ST_TAG: return in_tag(c, s);
+    case ST_TEXT: return scan_text(c, s);
+    case ST_TAG: return scan_tag(c, s);
     case ST_ATTR_NAME:
-    case ST_AFTER_NAME: return in_name(c, s);
-    case ST_BEFORE_VALUE: return in_before_value(c, s);
-    case ST_COMMENT: return in_page_comment(c, s);
+    case ST_AFTER_NAME: return scan_attr_name(c, s);
+    case ST_BEFORE_VALUE: return scan_before_value(c, s);
+    case ST_COMMENT: return scan_html_comment(c, s);
     case ST_URL:
-    case ST_SRCSET: return page_in_url(c, s);
-    case ST_JS: return page_in_js(c, s);
+    case ST_SRCSET: return page_scan_url(c, s);
+    case ST_JS: return page_scan_js(c, s);
     case ST_JS_DQ:
     case ST_JS_SQ:
     case ST_JS_TEMPLATE:
-    case ST_JS_REGEX: return page_in_js_quoted(c, s);
+    case ST_JS_REGEX: return page_scan_js_quoted(c, s);
     case ST_JS_BLOCK:
     case ST_JS_LINE:
     case ST_CSS_BLOCK:
-    case ST_CSS_LINE: return in_comment(c, s);
-    case ST_CSS: return page_in_css(c, s);
+    case ST_CSS_LINE: return scan_code_comment(c, s);
+    case ST_CSS: return page_scan_css(c, s);
     case ST_CSS_DQ:
     case ST_CSS_SQ:
     case ST_CSS_URL_DQ:
     case ST_CSS_URL_SQ:
-    case ST_CSS_URL: return page_in_css_string(c, s);
+    case ST_CSS_URL: return page_scan_css_string(c, s);
     case ST_ATTR:
     case ST_RCDATA:
     case ST_DEAD: break;
@@ -173,55 +174,55 @@ static size_t advance(struct kap_page *c, struct kap_str s)
 }
 
 /* Position of "</script" and the like in s, s.n: none. */
-static size_t special_end(enum kap_page_element element, struct kap_str s)
+static size_t find_end_tag(enum kap_page_element element, struct kap_str s)
 {
     const char *name = element_names[element];
     const size_t n = strlen(name);
     for (size_t i = n ? page_find(s, 0, "</") : s.n; i < s.n; i = page_find(s, i + 2, "</"))
-        if (i + 2 + n < s.n && strncasecmp(s.p + i + 2, name, n) == 0 && page_in(s.p[i + 2 + n], "> \t\n\f/"))
+        if (i + 2 + n < s.n && strncasecmp(s.p + i + 2, name, n) == 0 && page_is_one_of(s.p[i + 2 + n], "> \t\n\f/"))
             return i;
     return s.n;
 }
 
 /* `end`: where the script, style or the like ends that the text is in. */
-static size_t advance_plain(struct kap_page *c, struct kap_str s, size_t end)
+static size_t scan_outside_value(struct kap_page *c, struct kap_str s, size_t end)
 {
     if (c->element != EL_NONE && end == 0) {
         *c = (struct kap_page){ .state = ST_TEXT };
         return 0;
     }
-    return advance(c, kap_strn(s.p, end));
+    return scan_in_state(c, kap_strn(s.p, end));
 }
 
-static size_t advance_value(struct kap_page *c, struct kap_str s)
+static size_t scan_attr_value(struct kap_page *c, struct kap_str s)
 {
     static const char *const ends[] = { "", "\"", "'", PAGE_SPACES ">" };
     const size_t end = page_find_any(s, 0, ends[c->delim]);
     if (c->delim == DELIM_SPACE) {
         const size_t bad = page_find_any(kap_strn(s.p, end), 0, "\"'<=`");
         if (bad < end)
-            return page_mistake(c, "a quote, '<' or '=' in a value without quotes", bad);
+            return page_fail(c, "a quote, '<' or '=' in a value without quotes", bad);
     }
     if (end < s.n) {
         const size_t quote = c->delim != DELIM_SPACE;
-        const bool data = c->attr == ATTR_SCRIPT_TYPE && !page_is_js_type(kap_strn(s.p, end));
-        *c = (struct kap_page){ .state = ST_TAG, .element = data ? EL_NONE : c->element };
+        const bool is_data_script = c->attr == ATTR_SCRIPT_TYPE && !page_is_js_type(kap_strn(s.p, end));
+        *c = (struct kap_page){ .state = ST_TAG, .element = is_data_script ? EL_NONE : c->element };
         return end + quote;
     }
-    KAP_AUTO_BUF struct kap_buf plain = { 0 };
-    kap_template_unescape(&plain, s);
-    const struct kap_str text = kap_buf_str(&plain);
-    for (size_t i = 0; i < text.n && !c->mistake;)
-        i += advance(c, kap_strn(text.p + i, text.n - i));
+    KAP_AUTO_BUF struct kap_buf decoded = { 0 };
+    kap_template_unescape(&decoded, s);
+    const struct kap_str text = kap_buf_str(&decoded);
+    for (size_t i = 0; i < text.n && !c->error;)
+        i += scan_in_state(c, kap_strn(text.p + i, text.n - i));
     return s.n;
 }
 
 /* --- what is shown --- */
 
-static void put_text(struct kap_buf *b, struct kap_str s, size_t tag)
+static void put_text(struct kap_buf *b, struct kap_str s, size_t tag_start)
 {
     for (size_t i = 0; i < s.n; i++) {
-        if (i < tag && s.p[i] == '<' && (s.n - i < 9 || strncasecmp(s.p + i, "<!DOCTYPE", 9) != 0))
+        if (i < tag_start && s.p[i] == '<' && (s.n - i < 9 || strncasecmp(s.p + i, "<!DOCTYPE", 9) != 0))
             kap_buf_adds(b, "&lt;");
         else
             kap_buf_addc(b, s.p[i]);
@@ -239,7 +240,7 @@ static void put_comment(struct kap_buf *b, enum kap_page_state state, struct kap
 {
     bool breaks = page_find_any(s, 0, "\n\r") < s.n;
     for (size_t i = 0; i < s.n && !breaks; i++)
-        breaks = page_line_separator(s, i);
+        breaks = page_is_line_separator(s, i);
     if (state == ST_JS_BLOCK || state == ST_CSS_BLOCK)
         kap_buf_addc(b, state == ST_JS_BLOCK && breaks ? '\n' : ' ');
 }
@@ -266,7 +267,7 @@ static void put_piece(struct kap_buf *b, struct kap_page before, struct kap_page
     put_text(b, s, tag);
 }
 
-size_t kap_page_text(struct kap_page *c, struct kap_str s, struct kap_buf *out)
+size_t kap_page_scan_text(struct kap_page *c, struct kap_str s, struct kap_buf *out)
 {
     enum kap_page_element element = c->element;
     size_t end = 0; /* of the element; looked for once */
@@ -275,11 +276,11 @@ size_t kap_page_text(struct kap_page *c, struct kap_str s, struct kap_buf *out)
         const struct kap_str rest = kap_strn(s.p + i, s.n - i);
         if (i == 0 || i > end || c->element != element) {
             element = c->element;
-            end = i + special_end(element, rest);
+            end = i + find_end_tag(element, rest);
         }
-        const size_t used = c->delim == DELIM_NONE ? advance_plain(c, rest, end - i) : advance_value(c, rest);
+        const size_t used = c->delim == DELIM_NONE ? scan_outside_value(c, rest, end - i) : scan_attr_value(c, rest);
         i += used;
-        if (c->mistake)
+        if (c->error)
             return i;
         put_piece(out, before, *c, kap_strn(rest.p, used));
     }
@@ -288,7 +289,7 @@ size_t kap_page_text(struct kap_page *c, struct kap_str s, struct kap_buf *out)
 
 /* --- joining --- */
 
-struct kap_page kap_page_nudge(struct kap_page c)
+struct kap_page kap_page_enter_value(struct kap_page c)
 {
     if (c.state == ST_TAG) {
         c.state = ST_ATTR_NAME;
@@ -307,22 +308,22 @@ bool kap_page_join(struct kap_page *a, struct kap_page b)
 {
     if (a->state == ST_DEAD)
         *a = b;
-    if (b.state == ST_DEAD || kap_page_same(*a, b))
+    if (b.state == ST_DEAD || kap_page_equals(*a, b))
         return true;
     struct kap_page c = *a;
     c.url = b.url;
-    if (kap_page_same(c, b)) {
+    if (kap_page_equals(c, b)) {
         a->url = URL_UNKNOWN;
         return true;
     }
     c = *a;
     c.js = b.js;
-    if (kap_page_same(c, b)) {
+    if (kap_page_equals(c, b)) {
         a->js = JS_UNKNOWN;
         return true;
     }
-    const struct kap_page x = kap_page_nudge(*a), y = kap_page_nudge(b);
-    if (kap_page_same(x, *a) && kap_page_same(y, b))
+    const struct kap_page x = kap_page_enter_value(*a), y = kap_page_enter_value(b);
+    if (kap_page_equals(x, *a) && kap_page_equals(y, b))
         return false;
     *a = x;
     return kap_page_join(a, y);
@@ -330,7 +331,7 @@ bool kap_page_join(struct kap_page *a, struct kap_page b)
 
 /* --- attributes --- */
 
-enum kap_page_attr kap_page_attr(struct kap_str name)
+enum kap_page_attr kap_page_classify_attr(struct kap_str name)
 {
     static const struct {
         enum kap_page_attr kind;
@@ -341,9 +342,9 @@ enum kap_page_attr kap_page_attr(struct kap_str name)
           "profile src usemap xmlns " },
         { ATTR_STYLE, " style " },
         { ATTR_SRCSET, " srcset " },
-        { ATTR_SECRET, " accept-charset async challenge charset content crossorigin defer enctype form formenctype "
-                       "formmethod formnovalidate http-equiv keytype language method novalidate pattern rel sandbox "
-                       "srcdoc type value " },
+        { ATTR_SENSITIVE, " accept-charset async challenge charset content crossorigin defer enctype form formenctype "
+                          "formmethod formnovalidate http-equiv keytype language method novalidate pattern rel sandbox "
+                          "srcdoc type value " },
         { ATTR_PLAIN, " srclang " },
     };
     char word[32];

@@ -37,7 +37,7 @@ enum kap_page_delim { DELIM_NONE, DELIM_DQ, DELIM_SQ, DELIM_SPACE }; /* what end
 enum kap_page_url { URL_NONE, URL_PRE_QUERY, URL_QUERY, URL_UNKNOWN };
 enum kap_page_js { JS_REGEXP, JS_DIV, JS_UNKNOWN }; /* what a '/' would begin */
 /* What the value of an attribute is. SECRET: it changes what the page means, so data must not name such an attribute. */
-enum kap_page_attr { ATTR_PLAIN, ATTR_SCRIPT, ATTR_STYLE, ATTR_URL, ATTR_SRCSET, ATTR_SCRIPT_TYPE, ATTR_SECRET };
+enum kap_page_attr { ATTR_PLAIN, ATTR_SCRIPT, ATTR_STYLE, ATTR_URL, ATTR_SRCSET, ATTR_SCRIPT_TYPE, ATTR_SENSITIVE };
 enum kap_page_element { EL_NONE, EL_SCRIPT, EL_STYLE, EL_TEXTAREA, EL_TITLE };
 
 struct kap_page {
@@ -47,20 +47,20 @@ struct kap_page {
     enum kap_page_js js;
     enum kap_page_attr attr;
     enum kap_page_element element;
-    const char *mistake; /* what no browser would understand as meant; the analysis ends there */
+    const char *error; /* what no browser would understand as meant; the analysis ends there */
 };
 
-bool kap_page_same(struct kap_page a, struct kap_page b);
+bool kap_page_equals(struct kap_page a, struct kap_page b);
 /* The context of a value that stands there: an attribute's name or value begins with it. */
-struct kap_page kap_page_nudge(struct kap_page c);
+struct kap_page kap_page_enter_value(struct kap_page c);
 /* What holds after either of two branches; false: they contradict each other. */
 bool kap_page_join(struct kap_page *a, struct kap_page b);
 /* Goes over literal text, and appends what is shown of it: comments go, a '<' that starts no tag is escaped. When
  * c->mistake is set, the bytes before the mistake are returned. */
-size_t kap_page_text(struct kap_page *c, struct kap_str s, struct kap_buf *out);
+size_t kap_page_scan_text(struct kap_page *c, struct kap_str s, struct kap_buf *out);
 
 /* By the name of the attribute, in any case. */
-enum kap_page_attr kap_page_attr(struct kap_str name);
+enum kap_page_attr kap_page_classify_attr(struct kap_str name);
 /* Appends s with CSS's escapes (\41 ) replaced. */
 void kap_css_decode(struct kap_buf *b, struct kap_str s);
 

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 /* "41 ", "3c", up to six digits and one space behind a backslash; bytes consumed. */
-static size_t css_rune(struct kap_buf *b, struct kap_str s)
+static size_t decode_hex_escape(struct kap_buf *b, struct kap_str s)
 {
     uint32_t rune = 0;
     size_t i = 0;
@@ -20,7 +20,7 @@ static size_t css_rune(struct kap_buf *b, struct kap_str s)
     kap_buf_addn(b, utf8, kap_utf8_encode(rune >= 0xd800 && rune < 0xe000 ? 0xfffd : rune, utf8));
     if (i + 1 < s.n && s.p[i] == '\r' && s.p[i + 1] == '\n')
         return i + 2;
-    return i < s.n && page_in(s.p[i], PAGE_SPACES) ? i + 1 : i;
+    return i < s.n && page_is_one_of(s.p[i], PAGE_SPACES) ? i + 1 : i;
 }
 
 void kap_css_decode(struct kap_buf *b, struct kap_str s)
@@ -33,13 +33,13 @@ void kap_css_decode(struct kap_buf *b, struct kap_str s)
         if (++i == s.n)
             return;
         if (isxdigit((unsigned char)s.p[i]))
-            i += css_rune(b, kap_strn(s.p + i, s.n - i));
+            i += decode_hex_escape(b, kap_strn(s.p + i, s.n - i));
         else
             kap_buf_addc(b, s.p[i++]);
     }
 }
 
-static bool is_css_name(char c)
+static bool is_css_name_char(char c)
 {
     return isalnum((unsigned char)c) || c == '-' || c == '_' || (c & 0x80);
 }
@@ -47,10 +47,10 @@ static bool is_css_name(char c)
 static bool ends_with_url(struct kap_str s)
 {
     s = page_trim_right(s);
-    return s.n >= 3 && strncasecmp(s.p + s.n - 3, "url", 3) == 0 && (s.n == 3 || !is_css_name(s.p[s.n - 4]));
+    return s.n >= 3 && strncasecmp(s.p + s.n - 3, "url", 3) == 0 && (s.n == 3 || !is_css_name_char(s.p[s.n - 4]));
 }
 
-size_t page_in_css(struct kap_page *c, struct kap_str s)
+size_t page_scan_css(struct kap_page *c, struct kap_str s)
 {
     for (size_t i = 0; (i = page_find_any(s, i, "(\"'/")) < s.n; i++) {
         const char next = i + 1 < s.n ? s.p[i + 1] : 0;
@@ -72,15 +72,15 @@ size_t page_in_css(struct kap_page *c, struct kap_str s)
     return s.n;
 }
 
-static void in_css_url(struct kap_page *c, struct kap_str s)
+static void scan_css_url(struct kap_page *c, struct kap_str s)
 {
-    KAP_AUTO_BUF struct kap_buf plain = { 0 };
-    kap_css_decode(&plain, s);
-    page_in_url(c, kap_buf_str(&plain));
+    KAP_AUTO_BUF struct kap_buf decoded = { 0 };
+    kap_css_decode(&decoded, s);
+    page_scan_url(c, kap_buf_str(&decoded));
 }
 
 /* All strings are taken for URLs. */
-size_t page_in_css_string(struct kap_page *c, struct kap_str s)
+size_t page_scan_css_string(struct kap_page *c, struct kap_str s)
 {
     const char *special = c->state == ST_CSS_DQ || c->state == ST_CSS_URL_DQ   ? "\\\""
                           : c->state == ST_CSS_SQ || c->state == ST_CSS_URL_SQ ? "\\'"
@@ -88,13 +88,13 @@ size_t page_in_css_string(struct kap_page *c, struct kap_str s)
     size_t i, done = 0; /* done: behind the last escape */
     for (; (i = page_find_any(s, done, special)) < s.n && s.p[i] == '\\'; done = i + 2)
         if (i + 1 == s.n)
-            return page_mistake(c, "unfinished escape sequence in a string of CSS", i);
+            return page_fail(c, "unfinished escape sequence in a string of CSS", i);
     if (done > 0)
-        in_css_url(c, kap_strn(s.p, done));
+        scan_css_url(c, kap_strn(s.p, done));
     if (i < s.n) {
         c->state = ST_CSS;
         return i + 1;
     }
-    in_css_url(c, kap_strn(s.p + done, s.n - done));
+    scan_css_url(c, kap_strn(s.p + done, s.n - done));
     return s.n;
 }

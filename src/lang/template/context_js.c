@@ -5,19 +5,19 @@
 
 #include <ctype.h>
 
-static bool is_js_name(char c)
+static bool is_js_name_char(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || c == '$';
 }
 
 /* Whether a '/' behind this code starts a regular expression or divides. */
-static enum kap_page_js after_js(struct kap_str s, enum kap_page_js before)
+static enum kap_page_js classify_next_slash(struct kap_str s, enum kap_page_js before)
 {
     static const char *const words[] = { "break", "case",       "continue", "delete", "do",  "else",   "finally",
                                          "in",    "instanceof", "return",   "throw",  "try", "typeof", "void" };
     for (;;) {
         s = page_trim_right(s);
-        if (s.n < 3 || !page_line_separator(s, s.n - 3))
+        if (s.n < 3 || !page_is_line_separator(s, s.n - 3))
             break;
         s.n -= 3;
     }
@@ -32,10 +32,10 @@ static enum kap_page_js after_js(struct kap_str s, enum kap_page_js before)
     }
     if (last == '.')
         return s.n > 1 && isdigit((unsigned char)s.p[s.n - 2]) ? JS_DIV : JS_REGEXP;
-    if (page_in(last, ",<>=*%&|^?!~([;:{}"))
+    if (page_is_one_of(last, ",<>=*%&|^?!~([;:{}"))
         return JS_REGEXP;
     size_t start = s.n;
-    while (start > 0 && is_js_name(s.p[start - 1]))
+    while (start > 0 && is_js_name_char(s.p[start - 1]))
         start--;
     for (size_t i = 0; i < KAP_COUNT(words); i++)
         if (kap_str_is(kap_strn(s.p + start, s.n - start), words[i]))
@@ -43,10 +43,10 @@ static enum kap_page_js after_js(struct kap_str s, enum kap_page_js before)
     return JS_DIV;
 }
 
-size_t page_in_js(struct kap_page *c, struct kap_str s)
+size_t page_scan_js(struct kap_page *c, struct kap_str s)
 {
     const size_t i = page_find_any(s, 0, "\"'`/");
-    c->js = after_js(kap_strn(s.p, i), c->js);
+    c->js = classify_next_slash(kap_strn(s.p, i), c->js);
     if (i == s.n)
         return s.n;
     const char next = i + 1 < s.n ? s.p[i + 1] : 0;
@@ -60,7 +60,7 @@ size_t page_in_js(struct kap_page *c, struct kap_str s)
         return i + 2;
     }
     if (c->js == JS_UNKNOWN)
-        return page_mistake(c, "'/' could start a division or a regular expression", i);
+        return page_fail(c, "'/' could start a division or a regular expression", i);
     if (c->js == JS_DIV)
         c->js = JS_REGEXP;
     else
@@ -68,28 +68,29 @@ size_t page_in_js(struct kap_page *c, struct kap_str s)
     return i + 1;
 }
 
-size_t page_in_js_quoted(struct kap_page *c, struct kap_str s)
+size_t page_scan_js_quoted(struct kap_page *c, struct kap_str s)
 {
     const char *special = c->state == ST_JS_DQ         ? "\\\""
                           : c->state == ST_JS_SQ       ? "\\'"
                           : c->state == ST_JS_TEMPLATE ? "\\`"
                                                        : "\\/[]";
-    bool in_set = false;
+    bool in_char_class = false;
     for (size_t i = 0; (i = page_find_any(s, i, special)) < s.n; i++) {
         if (s.p[i] == '\\') {
             if (++i == s.n)
-                return page_mistake(c, "unfinished escape sequence in a string of JavaScript", i - 1);
+                return page_fail(c, "unfinished escape sequence in a string of JavaScript", i - 1);
         } else if (s.p[i] == '[') {
-            in_set = true;
+            in_char_class = true;
         } else if (s.p[i] == ']') {
-            in_set = false;
-        } else if (!in_set) {
+            in_char_class = false;
+        } else if (!in_char_class) {
             c->state = ST_JS;
             c->js = JS_DIV;
             return i + 1;
         }
     }
-    return in_set ? page_mistake(c, "unfinished set of characters in a regular expression of JavaScript", s.n) : s.n;
+    return in_char_class ? page_fail(c, "unfinished set of characters in a regular expression of JavaScript", s.n)
+                         : s.n;
 }
 
 bool page_is_js_type(struct kap_str type)

@@ -29,7 +29,7 @@ static bool is_undefined_call(const struct kap_template *t, const struct kap_tno
 {
     if (n->kind != KAP_N_TEMPLATE)
         return false;
-    const struct kap_tnode *body = kap_template_find(t, n->text);
+    const struct kap_tnode *body = kap_template_find_body(t, n->text);
     return !body || body == t->root;
 }
 
@@ -38,7 +38,7 @@ const struct kap_tnode *kap_template_find_undefined_call(const struct kap_templa
     return kap_template_find_node(t, is_undefined_call);
 }
 
-bool kap_template_missing(const struct kap_template *t, struct kap_str *ret_name)
+bool kap_template_has_undefined_call(const struct kap_template *t, struct kap_str *ret_name)
 {
     const struct kap_tnode *call = kap_template_find_undefined_call(t);
     if (call)
@@ -46,7 +46,7 @@ bool kap_template_missing(const struct kap_template *t, struct kap_str *ret_name
     return call != NULL;
 }
 
-struct kap_template_define *kap_template_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n)
+struct kap_template_define *kap_template_list_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n)
 {
     struct kap_template_define *v = NULL;
     *ret_n = 0;
@@ -57,7 +57,7 @@ struct kap_template_define *kap_template_defines(const struct kap_template *t, s
         kap_buf_addc(&source, ' ');
         kap_buf_add(&source, d->source);
         kap_buf_adds(&source, "end }}");
-        v = KAP_ARENA_ROOM(a, v, *ret_n);
+        v = KAP_ARENA_GROW(a, v, *ret_n);
         v[(*ret_n)++] = (struct kap_template_define){ kap_arena_str(a, d->name),
                                                       kap_arena_str(a, kap_buf_str(&source)) };
     }

@@ -9,7 +9,7 @@ static const struct {
     char c;
     bool bare; /* also without a semicolon */
     const char *name;
-} named[] = {
+} named_references[] = {
     { '\t', false, "Tab" },
     { '\n', false, "NewLine" },
     { '!', false, "excl" },
@@ -58,7 +58,7 @@ static const struct {
 };
 
 /* "#34;" or "#x22;" behind an ampersand; bytes consumed, 0: none. */
-static size_t numeric(struct kap_buf *b, struct kap_str s)
+static size_t decode_numeric(struct kap_buf *b, struct kap_str s)
 {
     const bool hex = s.n > 1 && (s.p[1] | 0x20) == 'x';
     size_t i = hex ? 2 : 1;
@@ -78,17 +78,17 @@ static size_t numeric(struct kap_buf *b, struct kap_str s)
     return i < s.n && s.p[i] == ';' ? i + 1 : i;
 }
 
-static size_t by_name(struct kap_buf *b, struct kap_str s)
+static size_t decode_named(struct kap_buf *b, struct kap_str s)
 {
     size_t n = 0;
     while (n < s.n && isalnum((unsigned char)s.p[n]))
         n++;
-    const bool closed = n < s.n && s.p[n] == ';';
-    for (size_t k = 0; k < KAP_COUNT(named); k++) {
-        if (!kap_str_is(kap_strn(s.p, n), named[k].name) || !(closed || named[k].bare))
+    const bool has_semicolon = n < s.n && s.p[n] == ';';
+    for (size_t k = 0; k < KAP_COUNT(named_references); k++) {
+        if (!kap_str_is(kap_strn(s.p, n), named_references[k].name) || !(has_semicolon || named_references[k].bare))
             continue;
-        kap_buf_addc(b, named[k].c);
-        return n + closed;
+        kap_buf_addc(b, named_references[k].c);
+        return n + has_semicolon;
     }
     return 0;
 }
@@ -99,7 +99,7 @@ void kap_template_unescape(struct kap_buf *b, struct kap_str s)
         const struct kap_str after = kap_strn(s.p + i + 1, s.n - i - 1);
         size_t used = 0;
         if (s.p[i] == '&' && after.n > 0)
-            used = after.p[0] == '#' ? numeric(b, after) : by_name(b, after);
+            used = after.p[0] == '#' ? decode_numeric(b, after) : decode_named(b, after);
         if (used == 0)
             kap_buf_addc(b, s.p[i]);
         i += 1 + used;

@@ -55,12 +55,12 @@ static void escape_unquoted(struct kap_buf *b, struct kap_str s)
 /* Names that give their value a meaning cannot come from data. */
 static void filter_attr_name(struct kap_buf *b, struct kap_str s)
 {
-    bool good = s.n > 0 && kap_page_attr(s) == ATTR_PLAIN;
-    for (size_t i = 0; i < s.n && good; i++)
-        good = is_alnum((unsigned char)s.p[i]);
-    if (!good)
+    bool is_safe = s.n > 0 && kap_page_classify_attr(s) == ATTR_PLAIN;
+    for (size_t i = 0; i < s.n && is_safe; i++)
+        is_safe = is_alnum((unsigned char)s.p[i]);
+    if (!is_safe)
         kap_buf_adds(b, FAILSAFE);
-    for (size_t i = 0; i < s.n && good; i++)
+    for (size_t i = 0; i < s.n && is_safe; i++)
         kap_buf_addc(b, (char)tolower((unsigned char)s.p[i]));
 }
 
@@ -90,7 +90,7 @@ static void escape_js_value(struct kap_buf *b, struct kap_tvalue v, struct kap_s
         kap_buf_addc(b, ' ');
 }
 
-static const char *js_escape(unsigned char c)
+static const char *find_js_escape(unsigned char c)
 {
     switch (c) {
     case '\t': return "\\t";
@@ -111,7 +111,7 @@ static const char *js_escape(unsigned char c)
 }
 
 /* U+2028 and U+2029 end lines in old JavaScript. */
-static bool line_separator(struct kap_buf *b, struct kap_str s, size_t *i)
+static bool escape_line_separator(struct kap_buf *b, struct kap_str s, size_t *i)
 {
     if (s.n - *i < 3 || memcmp(s.p + *i, "\xe2\x80", 2) != 0 || ((unsigned char)s.p[*i + 2] & 0xfe) != 0xa8)
         return false;
@@ -120,17 +120,17 @@ static bool line_separator(struct kap_buf *b, struct kap_str s, size_t *i)
     return true;
 }
 
-static void escape_js_string(struct kap_buf *b, struct kap_str s, const char *more)
+static void escape_js_string(struct kap_buf *b, struct kap_str s, const char *also_escaped)
 {
     for (size_t i = 0; i < s.n; i++) {
-        const char *escaped = js_escape((unsigned char)s.p[i]);
-        if (line_separator(b, s, &i))
+        const char *escaped = find_js_escape((unsigned char)s.p[i]);
+        if (escape_line_separator(b, s, &i))
             continue;
         if (escaped)
             kap_buf_adds(b, escaped);
         else if ((unsigned char)s.p[i] < ' ')
             kap_buf_addf(b, "\\u%04x", s.p[i]);
-        else if (strchr(more, s.p[i]))
+        else if (strchr(also_escaped, s.p[i]))
             kap_buf_addf(b, "\\%c", s.p[i]);
         else
             kap_buf_addc(b, s.p[i]);
@@ -164,19 +164,19 @@ static void escape_css(struct kap_buf *b, struct kap_str s)
 /* Numbers, names, colours; nothing that can hold code or end the declaration. */
 static void filter_css_value(struct kap_buf *b, struct kap_str value)
 {
-    KAP_AUTO_BUF struct kap_buf plain = { .max = KAP_T_MAX_OUTPUT }, letters = { .max = KAP_T_MAX_OUTPUT };
-    kap_css_decode(&plain, value);
-    const struct kap_str s = kap_buf_str(&plain);
-    bool bad = false;
-    for (size_t i = 0; i < s.n && !bad; i++) {
+    KAP_AUTO_BUF struct kap_buf decoded = { .max = KAP_T_MAX_OUTPUT }, letters = { .max = KAP_T_MAX_OUTPUT };
+    kap_css_decode(&decoded, value);
+    const struct kap_str s = kap_buf_str(&decoded);
+    bool is_unsafe = false;
+    for (size_t i = 0; i < s.n && !is_unsafe; i++) {
         const unsigned char c = (unsigned char)s.p[i];
-        bad = c == 0 || strchr("\"'()/;@[\\]`{}<>", c) || (c == '-' && i > 0 && s.p[i - 1] == '-');
+        is_unsafe = c == 0 || strchr("\"'()/;@[\\]`{}<>", c) || (c == '-' && i > 0 && s.p[i - 1] == '-');
         if (is_alnum(c) || c == '_')
             kap_buf_addc(&letters, (char)tolower(c));
     }
     const struct kap_str text = kap_buf_str(&letters);
-    bad = bad || memmem(text.p, text.n, "expression", 10) || memmem(text.p, text.n, "mozbinding", 10);
-    if (bad)
+    is_unsafe = is_unsafe || memmem(text.p, text.n, "expression", 10) || memmem(text.p, text.n, "mozbinding", 10);
+    if (is_unsafe)
         kap_buf_adds(b, FAILSAFE);
     else
         kap_buf_add(b, s);
@@ -188,7 +188,7 @@ static void escape_url(struct kap_buf *b, struct kap_str s, bool normalize)
                        KAP_PERCENT_LOWER_CASE | (normalize ? KAP_PERCENT_KEEP_ESCAPES : 0));
 }
 
-static bool safe_url(struct kap_str s)
+static bool is_safe_url(struct kap_str s)
 {
     static const char *const schemes[] = { "http", "https", "mailto" };
     const char *colon = memchr(s.p, ':', s.n);
@@ -200,7 +200,7 @@ static bool safe_url(struct kap_str s)
 
 static void filter_url(struct kap_buf *b, struct kap_str s)
 {
-    if (safe_url(s))
+    if (is_safe_url(s))
         kap_buf_add(b, s);
     else
         kap_buf_adds(b, "#" FAILSAFE);
@@ -212,7 +212,7 @@ static bool is_space(char c)
 }
 
 /* One image of a srcset: an URL and what it is for, " 2x". */
-static void escape_image(struct kap_buf *b, struct kap_str s)
+static void escape_srcset_entry(struct kap_buf *b, struct kap_str s)
 {
     size_t start = 0;
     while (start < s.n && is_space(s.p[start]))
@@ -220,7 +220,7 @@ static void escape_image(struct kap_buf *b, struct kap_str s)
     size_t end = start;
     while (end < s.n && !is_space(s.p[end]))
         end++;
-    bool safe = safe_url(kap_strn(s.p + start, end - start));
+    bool safe = is_safe_url(kap_strn(s.p + start, end - start));
     for (size_t i = end; i < s.n && safe; i++)
         safe = is_space(s.p[i]) || is_alnum((unsigned char)s.p[i]);
     if (!safe) {
@@ -235,10 +235,10 @@ static void escape_image(struct kap_buf *b, struct kap_str s)
 static void escape_srcset(struct kap_buf *b, struct kap_str s)
 {
     for (const char *comma; (comma = memchr(s.p, ',', s.n)); s = kap_strn(comma + 1, s.n - (size_t)(comma + 1 - s.p))) {
-        escape_image(b, kap_strn(s.p, (size_t)(comma - s.p)));
+        escape_srcset_entry(b, kap_strn(s.p, (size_t)(comma - s.p)));
         kap_buf_addc(b, ',');
     }
-    escape_image(b, s);
+    escape_srcset_entry(b, s);
 }
 
 /* HTML where tags have no meaning. Its entities stay; in an attribute its tags are left out. */
@@ -277,10 +277,10 @@ void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
     if (v.kind == KAP_T_STRING && add_safe_content(b, how, v))
         return;
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
-    const bool own = how == KAP_ESC_OWN_HTML || how == KAP_ESC_OWN_URLQUERY;
+    const bool is_own_escaper = how == KAP_ESC_OWN_HTML || how == KAP_ESC_OWN_URLQUERY;
     const bool nil = kap_t_is_nil(v); /* shows nothing in HTML */
     const bool is_text = v.kind == KAP_T_STRING || v.kind == KAP_T_JS;
-    if (nil && own)
+    if (nil && is_own_escaper)
         kap_buf_adds(&text, "<no value>");
     else if (!nil && !is_text)
         kap_t_print(&text, &v, 1);
@@ -302,7 +302,7 @@ void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
     case KAP_ESC_URL_NORMALIZE: escape_url(b, s, true); return;
     case KAP_ESC_URL: escape_url(b, s, false); return;
     case KAP_ESC_SRCSET: escape_srcset(b, s); return;
-    case KAP_ESC_OWN_HTML: kap_t_html(b, s); return;
+    case KAP_ESC_OWN_HTML: kap_t_escape_html(b, s); return;
     case KAP_ESC_OWN_URLQUERY: kap_url_escape(b, s); return;
     }
 }

@@ -20,7 +20,7 @@ struct state {
     size_t nvars, vars_cap;
     unsigned steps;
     int depth;
-    enum { STAY, BREAK, CONTINUE } leave; /* the rest of the body of a range */
+    enum { NO_JUMP, BREAK, CONTINUE } jump; /* the rest of the body of a range */
 };
 
 static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const struct kap_tnode *pipe,
@@ -37,13 +37,13 @@ static enum kap_status fail(struct state *s, const struct kap_tnode *n, const ch
     va_start(ap, fmt);
     kap_buf_vaddf(&message, fmt, ap);
     va_end(ap);
-    kap_tnode_text(&node, n);
+    kap_tnode_print(&node, n);
     return kap_fail(s->err, KAP_EINVAL, "template: %s:%zu:%zu: executing \"%s\" at <%s>: %s", s->t->name,
                     kap_template_line(s->t, n->pos), kap_template_column(s->t, n->pos), s->name, kap_buf_str(&node).p,
                     kap_buf_str(&message).p);
 }
 
-static enum kap_status step(struct state *s, const struct kap_tnode *n)
+static enum kap_status count_step(struct state *s, const struct kap_tnode *n)
 {
     if (++s->steps > KAP_T_MAX_STEPS || s->out->n - s->out_start > KAP_T_MAX_OUTPUT || s->out->failed)
         return kap_fail(s->err, KAP_ELIMIT, "template: %s:%zu: the output or the number of steps is over the limit",
@@ -79,30 +79,30 @@ static enum kap_status call_method(struct state *s, const struct kap_tnode *n, s
     return KAP_OK;
 }
 
-static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, struct kap_tvalue of, struct kap_str name,
-                                  const struct args *args, struct kap_tvalue *ret)
+static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, struct kap_tvalue receiver,
+                                  struct kap_str name, const struct args *args, struct kap_tvalue *ret)
 {
-    if (of.kind == KAP_T_NONE) {
-        *ret = of;
+    if (receiver.kind == KAP_T_NONE) {
+        *ret = receiver;
         return KAP_OK;
     }
-    const struct kap_tmethod *m = kap_tmethod_find(of, name);
+    const struct kap_tmethod *m = kap_tmethod_find(receiver, name);
     if (m)
-        return call_method(s, n, of, m, args, ret);
+        return call_method(s, n, receiver, m, args, ret);
     const struct kap_tvalue *v = NULL;
-    if (of.kind == KAP_T_STRUCT)
-        v = find_pair(of.st->v, of.st->n, name);
-    else if (of.kind == KAP_T_MAP)
-        v = find_pair(of.map->v, of.map->n, name);
-    else if (of.kind == KAP_T_NIL)
+    if (receiver.kind == KAP_T_STRUCT)
+        v = find_pair(receiver.st->v, receiver.st->n, name);
+    else if (receiver.kind == KAP_T_MAP)
+        v = find_pair(receiver.map->v, receiver.map->n, name);
+    else if (receiver.kind == KAP_T_NIL)
         return fail(s, n, "nil pointer evaluating interface {}.%.*s", KAP_STR_ARG(name));
-    if (!v && of.kind != KAP_T_MAP)
-        return fail(s, n, "can't evaluate field %.*s in type %s", KAP_STR_ARG(name), kap_t_type(of));
-    if (args->n > 0 && of.kind == KAP_T_MAP)
+    if (!v && receiver.kind != KAP_T_MAP)
+        return fail(s, n, "can't evaluate field %.*s in type %s", KAP_STR_ARG(name), kap_t_type_name(receiver));
+    if (args->n > 0 && receiver.kind == KAP_T_MAP)
         return fail(s, n, "%.*s is not a method but has arguments", KAP_STR_ARG(name));
     if (args->n > 0)
         return fail(s, n, "%.*s has arguments but cannot be invoked as function", KAP_STR_ARG(name));
-    if (!v && of.map->strings && (s->t->flags & KAP_T_DIALECTS))
+    if (!v && receiver.map->has_string_values && (s->t->flags & KAP_T_DIALECTS))
         *ret = kap_t_str(KAP_STR(""));
     else
         *ret = v ? *v : (struct kap_tvalue){ .kind = KAP_T_NONE };
@@ -110,13 +110,13 @@ static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, st
 }
 
 /* All names of the path; the arguments are for the last one. */
-static enum kap_status eval_path(struct state *s, const struct kap_tnode *n, struct kap_tvalue of,
+static enum kap_status eval_path(struct state *s, const struct kap_tnode *n, struct kap_tvalue receiver,
                                  const struct args *args, struct kap_tvalue *ret)
 {
     static const struct args none;
     for (size_t i = 0; i < n->npath; i++)
-        KAP_TRY(eval_field(s, n, of, n->path[i], i + 1 == n->npath ? args : &none, &of));
-    *ret = of;
+        KAP_TRY(eval_field(s, n, receiver, n->path[i], i + 1 == n->npath ? args : &none, &receiver));
+    *ret = receiver;
     return KAP_OK;
 }
 
@@ -128,8 +128,8 @@ static struct kap_tvalue *find_var(struct state *s, struct kap_str name)
     return NULL;
 }
 
-static enum kap_status check_strings(struct state *s, const struct kap_tnode *cmd, const struct args *args,
-                                     size_t count)
+static enum kap_status check_string_args(struct state *s, const struct kap_tnode *cmd, const struct args *args,
+                                         size_t count)
 {
     for (size_t i = 0; i < count && i < args->n; i++) {
         if (kap_t_basic(args->v[i]) == KAP_T_BASIC_STRING)
@@ -138,7 +138,7 @@ static enum kap_status check_strings(struct state *s, const struct kap_tnode *cm
         const struct kap_tnode *at = cmd->items[is_piped ? i : i + 1];
         if (!is_piped && at->kind == KAP_N_CONSTANT)
             return fail(s, at, "expected string; found %.*s", KAP_STR_ARG(at->text));
-        return fail(s, at, "wrong type for value; expected string; got %s", kap_t_type(args->v[i]));
+        return fail(s, at, "wrong type for value; expected string; got %s", kap_t_type_name(args->v[i]));
     }
     return KAP_OK;
 }
@@ -152,7 +152,7 @@ static enum kap_status call_function(struct state *s, const struct kap_tnode *fn
         return fail(s, fn_node, "wrong number of args for %s: want %s%d got %zu", fn->name, exact ? "" : "at least ",
                     fn->min, args->n);
     }
-    KAP_TRY(check_strings(s, cmd, args, fn->strings));
+    KAP_TRY(check_string_args(s, cmd, args, fn->string_args));
     struct kap_error err;
     struct kap_tcall call = { .arena = s->arena, .err = &err, .flags = s->t->flags, .rule = s->rule };
     if (!fn->call(&call, args->v, args->n, ret))
@@ -167,7 +167,7 @@ static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, cons
                                     const struct kap_tnode *cmd, const struct args *args, struct kap_tvalue *ret)
 {
     struct kap_tvalue v;
-    KAP_TRY(step(s, n));
+    KAP_TRY(count_step(s, n));
     switch (n->kind) {
     case KAP_N_FIELD: return eval_path(s, n, dot, args, ret);
     case KAP_N_CHAIN:
@@ -201,32 +201,32 @@ static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, cons
 
 /* and, or: what decides ends the evaluation, so that "and (index .Fields "v") (gt ..)" guards what follows. What the
  * pipeline hands on is the last argument. */
-static enum kap_status eval_choice(struct state *s, struct kap_tvalue dot, const struct kap_tnode *cmd,
-                                   const struct kap_tvalue *final, struct kap_tvalue *ret)
+static enum kap_status eval_and_or(struct state *s, struct kap_tvalue dot, const struct kap_tnode *cmd,
+                                   const struct kap_tvalue *piped, struct kap_tvalue *ret)
 {
     static const struct args none;
-    const bool decisive = strcmp(cmd->items[0]->fn->name, "or") == 0;
-    KAP_TRY(step(s, cmd));
+    const bool stop_value = strcmp(cmd->items[0]->fn->name, "or") == 0;
+    KAP_TRY(count_step(s, cmd));
     for (size_t i = 1; i < cmd->nitems; i++) {
         KAP_TRY(eval_operand(s, dot, cmd->items[i], cmd, &none, ret));
-        if (kap_t_truth(*ret) == decisive)
+        if (kap_t_is_true(*ret) == stop_value)
             return KAP_OK;
     }
-    if (final)
-        *ret = *final;
+    if (piped)
+        *ret = *piped;
     return KAP_OK;
 }
 
-static bool is_choice(const struct kap_tnode *cmd, const struct kap_tvalue *final)
+static bool is_and_or(const struct kap_tnode *cmd, const struct kap_tvalue *piped)
 {
     const struct kap_tnode *first = cmd->items[0];
-    if (first->kind != KAP_N_FUNCTION || (cmd->nitems == 1 && !final))
+    if (first->kind != KAP_N_FUNCTION || (cmd->nitems == 1 && !piped))
         return false;
     return strcmp(first->fn->name, "and") == 0 || strcmp(first->fn->name, "or") == 0;
 }
 
 static enum kap_status eval_command(struct state *s, struct kap_tvalue dot, const struct kap_tnode *cmd,
-                                    const struct kap_tvalue *final, struct kap_tvalue *ret)
+                                    const struct kap_tvalue *piped, struct kap_tvalue *ret)
 {
     static const struct args none;
     const struct kap_tnode *first = cmd->items[0];
@@ -234,12 +234,12 @@ static enum kap_status eval_command(struct state *s, struct kap_tvalue dot, cons
     args.n = 0;
     if (first->kind == KAP_N_NIL)
         return fail(s, first, "nil is not a command");
-    if (is_choice(cmd, final))
-        return eval_choice(s, dot, cmd, final, ret);
+    if (is_and_or(cmd, piped))
+        return eval_and_or(s, dot, cmd, piped, ret);
     for (size_t i = 1; i < cmd->nitems; i++)
         KAP_TRY(eval_operand(s, dot, cmd->items[i], cmd, &none, &args.v[args.n++]));
-    if (final)
-        args.v[args.n++] = *final;
+    if (piped)
+        args.v[args.n++] = *piped;
     return eval_operand(s, dot, first, cmd, &args, ret);
 }
 
@@ -254,12 +254,12 @@ static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const s
 {
     struct kap_tvalue v = { .kind = KAP_T_NONE };
     for (size_t i = 0; i < pipe->nitems; i++) {
-        const struct kap_tvalue final = v;
-        KAP_TRY(eval_command(s, dot, pipe->items[i], i > 0 ? &final : NULL, &v));
+        const struct kap_tvalue piped = v;
+        KAP_TRY(eval_command(s, dot, pipe->items[i], i > 0 ? &piped : NULL, &v));
     }
     for (size_t i = 0; i < pipe->ndecl; i++) {
-        struct kap_tvalue *var = pipe->assign ? find_var(s, pipe->decl[i]) : NULL;
-        if (pipe->assign && !var)
+        struct kap_tvalue *var = pipe->is_assignment ? find_var(s, pipe->decl[i]) : NULL;
+        if (pipe->is_assignment && !var)
             return fail(s, pipe, "undefined variable: %.*s", KAP_STR_ARG(pipe->decl[i]));
         if (var)
             *var = v;
@@ -282,7 +282,7 @@ static void print_value(struct state *s, const struct kap_tnode *action, struct 
         return;
     }
     size_t i = 0;
-    for (; i + 1 < KAP_T_ESCAPERS && action->escapers[i + 1] != KAP_ESC_NONE; i++) {
+    for (; i + 1 < KAP_T_MAX_ESCAPERS && action->escapers[i + 1] != KAP_ESC_NONE; i++) {
         KAP_AUTO_BUF struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
         kap_tescape(&b, (enum kap_tescaper)action->escapers[i], v);
         v = kap_t_str(kap_arena_str(s->arena, kap_buf_str(&b)));
@@ -293,58 +293,59 @@ static void print_value(struct state *s, const struct kap_tnode *action, struct 
 static enum kap_status walk_range_item(struct state *s, const struct kap_tnode *n, struct kap_tvalue key,
                                        struct kap_tvalue v)
 {
-    const size_t mark = s->nvars;
+    const size_t outer_nvars = s->nvars;
     const struct kap_tnode *pipe = n->pipe;
     if (pipe->ndecl > 0)
         push_var(s, pipe->decl[pipe->ndecl - 1], v);
     if (pipe->ndecl > 1)
         push_var(s, pipe->decl[0], key);
-    s->leave = STAY;
+    s->jump = NO_JUMP;
     KAP_TRY(walk(s, v, n->body));
-    s->nvars = mark;
+    s->nvars = outer_nvars;
     return KAP_OK;
 }
 
 static enum kap_status walk_range(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
-    const size_t mark = s->nvars;
-    struct kap_tvalue over;
-    KAP_TRY(eval_pipe(s, dot, n->pipe, &over));
-    s->nvars = mark;
+    const size_t outer_nvars = s->nvars;
+    struct kap_tvalue collection;
+    KAP_TRY(eval_pipe(s, dot, n->pipe, &collection));
+    s->nvars = outer_nvars;
     size_t count = 0;
-    if (over.kind == KAP_T_LIST) {
-        count = over.list->n;
-        for (size_t i = 0; i < count && s->leave != BREAK; i++)
-            KAP_TRY(walk_range_item(s, n, (struct kap_tvalue){ .kind = KAP_T_INT, .i = (int64_t)i }, over.list->v[i]));
-    } else if (over.kind == KAP_T_MAP) {
-        count = over.map->n;
-        for (size_t i = 0; i < count && s->leave != BREAK; i++)
-            KAP_TRY(walk_range_item(s, n, kap_t_str(over.map->v[i].key), over.map->v[i].v));
-    } else if (over.kind != KAP_T_NONE && over.kind != KAP_T_NIL) {
+    if (collection.kind == KAP_T_LIST) {
+        count = collection.list->n;
+        for (size_t i = 0; i < count && s->jump != BREAK; i++)
+            KAP_TRY(walk_range_item(s, n, (struct kap_tvalue){ .kind = KAP_T_INT, .i = (int64_t)i },
+                                    collection.list->v[i]));
+    } else if (collection.kind == KAP_T_MAP) {
+        count = collection.map->n;
+        for (size_t i = 0; i < count && s->jump != BREAK; i++)
+            KAP_TRY(walk_range_item(s, n, kap_t_str(collection.map->v[i].key), collection.map->v[i].v));
+    } else if (collection.kind != KAP_T_NONE && collection.kind != KAP_T_NIL) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        kap_t_print(&text, &over, 1);
+        kap_t_print(&text, &collection, 1);
         return fail(s, n->pipe, "range can't iterate over %s", kap_buf_str(&text).p);
     }
-    s->leave = STAY;
+    s->jump = NO_JUMP;
     return count == 0 && n->otherwise ? walk(s, dot, n->otherwise) : KAP_OK;
 }
 
 static enum kap_status walk_if(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
-    const size_t mark = s->nvars;
+    const size_t outer_nvars = s->nvars;
     struct kap_tvalue v;
     KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
-    if (kap_t_truth(v))
+    if (kap_t_is_true(v))
         KAP_TRY(walk(s, n->kind == KAP_N_WITH ? v : dot, n->body));
     else if (n->otherwise)
         KAP_TRY(walk(s, dot, n->otherwise));
-    s->nvars = mark;
+    s->nvars = outer_nvars;
     return KAP_OK;
 }
 
 static enum kap_status walk_template(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
-    const struct kap_tnode *body = n->body ? n->body : kap_template_find(s->t, n->text);
+    const struct kap_tnode *body = n->body ? n->body : kap_template_find_body(s->t, n->text);
     if (!body)
         return fail(s, n, "template \"%.*s\" not defined", KAP_STR_ARG(n->text));
     if (++s->depth > KAP_T_MAX_DEPTH)
@@ -368,18 +369,18 @@ static enum kap_status walk_template(struct state *s, struct kap_tvalue dot, con
 static enum kap_status walk(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
     struct kap_tvalue v;
-    KAP_TRY(step(s, n));
+    KAP_TRY(count_step(s, n));
     switch (n->kind) {
     case KAP_N_LIST: {
-        const size_t mark = s->nvars;
-        for (size_t i = 0; i < n->nitems && s->leave == STAY; i++)
+        const size_t outer_nvars = s->nvars;
+        for (size_t i = 0; i < n->nitems && s->jump == NO_JUMP; i++)
             KAP_TRY(walk(s, dot, n->items[i]));
-        s->nvars = mark;
+        s->nvars = outer_nvars;
         return KAP_OK;
     }
     case KAP_N_TEXT: kap_buf_add(s->out, n->value.s); return KAP_OK;
-    case KAP_N_BREAK: s->leave = BREAK; return KAP_OK;
-    case KAP_N_CONTINUE: s->leave = CONTINUE; return KAP_OK;
+    case KAP_N_BREAK: s->jump = BREAK; return KAP_OK;
+    case KAP_N_CONTINUE: s->jump = CONTINUE; return KAP_OK;
     case KAP_N_ACTION:
         KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
         if (n->pipe->ndecl == 0)
@@ -400,8 +401,8 @@ enum kap_status kap_template_render(const struct kap_template *t, struct kap_tva
 enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue dot, const struct kap_rule_data *rule,
                                  struct kap_arena *scratch, struct kap_buf *out, struct kap_error *err)
 {
-    if (t->broken)
-        return kap_fail(err, KAP_EINVAL, "%s", t->broken);
+    if (t->render_error)
+        return kap_fail(err, KAP_EINVAL, "%s", t->render_error);
     struct state s = {
         .t = t, .name = t->name, .rule = rule, .arena = scratch, .out = out, .out_start = out->n, .err = err
     };
@@ -414,7 +415,8 @@ enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue
 }
 
 /* The only field that an action shows, as text; NULL: it does something else. */
-static const struct kap_str *shown_field(const struct kap_tnode *action, const struct kap_tpair *fields, size_t n)
+static const struct kap_str *find_printed_field(const struct kap_tnode *action, const struct kap_tpair *fields,
+                                                size_t n)
 {
     const struct kap_tnode *pipe = action->kind == KAP_N_ACTION ? action->pipe : NULL;
     if (!pipe || pipe->nitems != 1 || pipe->ndecl || pipe->items[0]->nitems != 1 || action->escapers[0] != KAP_ESC_NONE)
@@ -425,18 +427,19 @@ static const struct kap_str *shown_field(const struct kap_tnode *action, const s
     return v && v->kind == KAP_T_STRING ? &v->s : NULL;
 }
 
-bool kap_template_fill(const struct kap_template *t, const struct kap_tpair *fields, size_t n, struct kap_buf *out)
+bool kap_template_render_simple(const struct kap_template *t, const struct kap_tpair *fields, size_t n,
+                                struct kap_buf *out)
 {
     const size_t before = out->n;
-    bool is_filled = !t->broken && t->root->nitems < KAP_T_MAX_STEPS / 4;
-    for (size_t i = 0; i < t->root->nitems && is_filled; i++) {
+    bool is_simple = !t->render_error && t->root->nitems < KAP_T_MAX_STEPS / 4;
+    for (size_t i = 0; i < t->root->nitems && is_simple; i++) {
         const struct kap_tnode *item = t->root->items[i];
-        const struct kap_str *text = item->kind == KAP_N_TEXT ? &item->value.s : shown_field(item, fields, n);
-        is_filled = text && out->n - before + text->n <= KAP_T_MAX_OUTPUT;
-        if (is_filled)
+        const struct kap_str *text = item->kind == KAP_N_TEXT ? &item->value.s : find_printed_field(item, fields, n);
+        is_simple = text && out->n - before + text->n <= KAP_T_MAX_OUTPUT;
+        if (is_simple)
             kap_buf_add(out, *text);
     }
-    if (!is_filled)
+    if (!is_simple)
         out->n = before;
-    return is_filled;
+    return is_simple;
 }

@@ -10,23 +10,23 @@ struct fmt_spec { /* "%-8.3f" */
     char verb[4]; /* one character, in UTF-8 */
     size_t verb_n;
     bool plus, minus, sharp, space, zero, has_width, has_prec;
-    bool names;  /* %+v: structs show the names of their fields */
-    bool syntax; /* %#v: as Go would write the value */
-    bool bad;    /* inside "%!d(..)", where values do not show themselves as text */
-    bool strict; /* numbers are not converted to the type of the verb */
+    bool prints_names;     /* %+v: structs show the names of their fields */
+    bool is_go_syntax;     /* %#v: as Go would write the value */
+    bool is_in_error_text; /* inside "%!d(..)", where values do not show themselves as text */
+    bool is_strict;        /* numbers are not converted to the type of the verb */
     int width, prec;
 };
 
-static inline bool fmt_verb_is(const struct fmt_spec *sp, const char *among)
+static inline bool fmt_verb_is(const struct fmt_spec *sp, const char *verbs)
 {
-    return sp->verb[0] && strchr(among, sp->verb[0]);
+    return sp->verb[0] && strchr(verbs, sp->verb[0]);
 }
 
 /* --- fmt_text.c --- */
 
 void fmt_repeat(struct kap_buf *b, char c, size_t n);
 /* Adds a text in the width asked for; with blanks, whatever the flag for zeros says. */
-void fmt_pad_blank(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text);
+void fmt_pad_with_spaces(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text);
 void fmt_pad(struct kap_buf *b, const struct fmt_spec *sp,
              struct kap_str text); /* with zeros where they are asked for */
 /* As in Go's source, between quotes of that kind; `ascii`: all other characters are escaped. */

@@ -9,14 +9,14 @@
 
 /* --- integers --- */
 
-static void integer_digits(struct kap_buf *b, const struct fmt_spec *sp, uint64_t u, bool negative, unsigned base)
+static void add_integer(struct kap_buf *b, const struct fmt_spec *sp, uint64_t u, bool negative, unsigned base)
 {
     const char verb = sp->verb[0];
     const char *set = verb == 'X' ? "0123456789ABCDEF" : "0123456789abcdef";
     const bool sign = negative || sp->plus || sp->space;
-    size_t least = sp->has_prec ? (size_t)sp->prec : sp->zero && sp->has_width ? (size_t)sp->width - sign : 0;
+    size_t min_digits = sp->has_prec ? (size_t)sp->prec : sp->zero && sp->has_width ? (size_t)sp->width - sign : 0;
     if (sp->has_prec && sp->prec == 0 && u == 0) { /* nothing but the width */
-        fmt_pad_blank(b, sp, KAP_STR(""));
+        fmt_pad_with_spaces(b, sp, KAP_STR(""));
         return;
     }
     char digits[64];
@@ -32,14 +32,14 @@ static void integer_digits(struct kap_buf *b, const struct fmt_spec *sp, uint64_
         kap_buf_adds(&text, "0o");
     if (sp->sharp && base == 16)
         kap_buf_adds(&text, verb == 'X' ? "0X" : "0x");
-    if (sp->sharp && (base == 2 || (base == 8 && least <= n && digits[i] != '0')))
+    if (sp->sharp && (base == 2 || (base == 8 && min_digits <= n && digits[i] != '0')))
         kap_buf_adds(&text, base == 2 ? "0b" : "0");
-    fmt_repeat(&text, '0', least > n && least <= FMT_WIDTH_MAX ? least - n : 0);
+    fmt_repeat(&text, '0', min_digits > n && min_digits <= FMT_WIDTH_MAX ? min_digits - n : 0);
     kap_buf_addn(&text, digits + i, n);
-    fmt_pad_blank(b, sp, kap_buf_str(&text));
+    fmt_pad_with_spaces(b, sp, kap_buf_str(&text));
 }
 
-static void integer_rune(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
+static void add_character(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
 {
     const uint32_t rune = i < 0 || i > 0x10ffff || (i >= 0xd800 && i <= 0xdfff) ? 0xfffd : (uint32_t)i;
     char utf8[4];
@@ -55,17 +55,17 @@ static void integer_rune(struct kap_buf *b, const struct fmt_spec *sp, int64_t i
 }
 
 /* "U+0041", and with a sharp 'A' behind it. */
-static void integer_unicode(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
+static void add_code_point(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
 {
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
     kap_buf_addf(&text, "U+%0*llX", sp->has_prec && sp->prec > 4 ? sp->prec : 4, (unsigned long long)i);
-    if (sp->sharp && i >= 0 && i <= 0x10ffff && kap_t_printable((uint32_t)i)) {
+    if (sp->sharp && i >= 0 && i <= 0x10ffff && kap_t_is_printable((uint32_t)i)) {
         char utf8[4];
         kap_buf_adds(&text, " '");
         kap_buf_addn(&text, utf8, kap_utf8_encode((uint32_t)i, utf8));
         kap_buf_addc(&text, '\'');
     }
-    fmt_pad_blank(b, sp, kap_buf_str(&text));
+    fmt_pad_with_spaces(b, sp, kap_buf_str(&text));
 }
 
 bool fmt_integer(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
@@ -73,15 +73,15 @@ bool fmt_integer(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
     const uint64_t magnitude = i < 0 ? 0 - (uint64_t)i : (uint64_t)i;
     switch (sp->verb[0]) {
     case 'v':
-    case 'd': integer_digits(b, sp, magnitude, i < 0, 10); return true;
-    case 'b': integer_digits(b, sp, magnitude, i < 0, 2); return true;
+    case 'd': add_integer(b, sp, magnitude, i < 0, 10); return true;
+    case 'b': add_integer(b, sp, magnitude, i < 0, 2); return true;
     case 'o':
-    case 'O': integer_digits(b, sp, magnitude, i < 0, 8); return true;
+    case 'O': add_integer(b, sp, magnitude, i < 0, 8); return true;
     case 'x':
-    case 'X': integer_digits(b, sp, magnitude, i < 0, 16); return true;
+    case 'X': add_integer(b, sp, magnitude, i < 0, 16); return true;
     case 'c':
-    case 'q': integer_rune(b, sp, i); return true;
-    case 'U': integer_unicode(b, sp, i); return true;
+    case 'q': add_character(b, sp, i); return true;
+    case 'U': add_code_point(b, sp, i); return true;
     default: return false;
     }
 }
@@ -89,7 +89,7 @@ bool fmt_integer(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
 /* --- floats --- */
 
 /* "0x1.4p+01": always 1 in front of the point, but for zero. */
-static void hex_float(struct kap_buf *b, char verb, double f, int prec)
+static void add_hex_float(struct kap_buf *b, char verb, double f, int prec)
 {
     enum { BITS = 52, DIGITS = BITS / 4 }; /* of the fraction */
     int exponent;
@@ -120,7 +120,7 @@ static void hex_float(struct kap_buf *b, char verb, double f, int prec)
 }
 
 /* "6473924464345088p-49": the bits as they are. */
-static void binary_float(struct kap_buf *b, double f)
+static void add_binary_float(struct kap_buf *b, double f)
 {
     uint64_t bits;
     memcpy(&bits, &f, sizeof bits);
@@ -132,52 +132,52 @@ static void binary_float(struct kap_buf *b, double f)
 }
 
 /* A sharp keeps the point, and with %g the zeros at the end. */
-static void keep_zeros(struct kap_buf *b, size_t from, char verb, int prec)
+static void apply_sharp_flag(struct kap_buf *b, size_t from, char verb, int prec)
 {
-    int digits = strchr("gGx", verb) ? (prec < 0 ? 6 : prec) : 0;
-    bool point = false, seen = false;
+    int missing_digits = strchr("gGx", verb) ? (prec < 0 ? 6 : prec) : 0;
+    bool has_point = false, has_nonzero = false;
     size_t end = from;
     for (; end < b->n && !strchr(verb == 'x' || verb == 'X' ? "pP" : "eE", b->p[end]); end++) {
-        point |= b->p[end] == '.';
-        seen |= b->p[end] != '0' && b->p[end] != '.';
-        digits -= seen && b->p[end] != '.';
+        has_point |= b->p[end] == '.';
+        has_nonzero |= b->p[end] != '0' && b->p[end] != '.';
+        missing_digits -= has_nonzero && b->p[end] != '.';
     }
-    char tail[16] = "";
-    (void)snprintf(tail, sizeof tail, "%.*s", (int)(b->n - end), b->p + end);
+    char exponent[16] = "";
+    (void)snprintf(exponent, sizeof exponent, "%.*s", (int)(b->n - end), b->p + end);
     b->n = end;
-    if (!point) {
-        digits -= end - from == 1 && b->p[from] == '0';
+    if (!has_point) {
+        missing_digits -= end - from == 1 && b->p[from] == '0';
         kap_buf_addc(b, '.');
     }
-    fmt_repeat(b, '0', digits > 0 ? (size_t)digits : 0);
-    kap_buf_adds(b, tail);
+    fmt_repeat(b, '0', missing_digits > 0 ? (size_t)missing_digits : 0);
+    kap_buf_adds(b, exponent);
 }
 
 bool fmt_float(struct kap_buf *b, const struct fmt_spec *sp, double f)
 {
     if (!fmt_verb_is(sp, "veEfFgGbxX"))
         return false;
-    const char asked = sp->verb[0], verb = asked == 'v' ? 'g' : asked == 'F' ? 'f' : asked;
+    const char given_verb = sp->verb[0], verb = given_verb == 'v' ? 'g' : given_verb == 'F' ? 'f' : given_verb;
     const int prec = sp->has_prec ? KAP_MIN(sp->prec, 1000) : strchr("eEf", verb) ? 6 : -1;
     if (!isfinite(f)) {
         const char *infinity = f < 0 ? "-Inf" : sp->space && !sp->plus ? " Inf" : "+Inf";
-        fmt_pad_blank(b, sp, kap_str(!isnan(f) ? infinity : sp->plus ? "+NaN" : sp->space ? " NaN" : "NaN"));
+        fmt_pad_with_spaces(b, sp, kap_str(!isnan(f) ? infinity : sp->plus ? "+NaN" : sp->space ? " NaN" : "NaN"));
         return true;
     }
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
     if (!signbit(f) && (sp->plus || sp->space))
         kap_buf_addc(&text, sp->plus ? '+' : ' ');
-    const size_t sign = text.n + (signbit(f) != 0);
+    const size_t sign_bytes = text.n + (signbit(f) != 0);
     if (verb == 'b')
-        binary_float(&text, f);
+        add_binary_float(&text, f);
     else if (verb == 'x' || verb == 'X')
-        hex_float(&text, verb, f, prec);
+        add_hex_float(&text, verb, f, prec);
     else
         kap_number_format(&text, f, verb, prec);
     if (sp->sharp && verb != 'b')
-        keep_zeros(&text, sign, verb, prec);
+        apply_sharp_flag(&text, sign_bytes, verb, prec);
     const struct kap_str s = kap_buf_str(&text);
-    if (!sign || !sp->zero || (size_t)sp->width <= s.n) {
+    if (!sign_bytes || !sp->zero || (size_t)sp->width <= s.n) {
         fmt_pad(b, sp, s);
         return true;
     }

@@ -8,14 +8,14 @@
 /* --- quoted, as in Go's source --- */
 
 static pthread_once_t printable_once = PTHREAD_ONCE_INIT;
-static struct kap_regex *printable;
+static struct kap_regex *printable_regex;
 
 static void compile_printable(void)
 {
-    (void)kap_regex_new(KAP_STR("^[\\pL\\pM\\pN\\pP\\pS]$"), &printable, NULL);
+    (void)kap_regex_new(KAP_STR("^[\\pL\\pM\\pN\\pP\\pS]$"), &printable_regex, NULL);
 }
 
-bool kap_t_printable(uint32_t rune)
+bool kap_t_is_printable(uint32_t rune)
 {
     if (rune < 0x80)
         return rune >= ' ' && rune < 0x7f;
@@ -24,8 +24,9 @@ bool kap_t_printable(uint32_t rune)
     char utf8[4];
     bool matches = false;
     pthread_once(&printable_once, compile_printable);
-    return printable &&
-           kap_regex_match(printable, kap_strn(utf8, kap_utf8_encode(rune, utf8)), &matches, NULL) == KAP_OK && matches;
+    return printable_regex &&
+           kap_regex_match(printable_regex, kap_strn(utf8, kap_utf8_encode(rune, utf8)), &matches, NULL) == KAP_OK &&
+           matches;
 }
 
 void fmt_add_rune(struct kap_buf *b, uint32_t rune, char quote, bool ascii)
@@ -35,7 +36,7 @@ void fmt_add_rune(struct kap_buf *b, uint32_t rune, char quote, bool ascii)
     char utf8[4];
     if (rune == (uint32_t)quote || rune == '\\')
         kap_buf_addf(b, "\\%c", (char)rune);
-    else if ((!ascii || rune < 0x80) && kap_t_printable(rune))
+    else if ((!ascii || rune < 0x80) && kap_t_is_printable(rune))
         kap_buf_addn(b, utf8, kap_utf8_encode(rune, utf8));
     else if (control)
         kap_buf_addf(b, "\\%c", letters[control - controls]);
@@ -65,7 +66,7 @@ void kap_t_quote(struct kap_buf *b, struct kap_str s)
 }
 
 /* Whether `..` can hold it. */
-static bool fits_raw(struct kap_str s)
+static bool can_backquote(struct kap_str s)
 {
     for (size_t i = 0, n; i < s.n; i += n) {
         uint32_t rune;
@@ -79,7 +80,7 @@ static bool fits_raw(struct kap_str s)
 /* --- in its width --- */
 
 /* Where the first `max` characters end; *count: how many there are. */
-static size_t past_runes(struct kap_str s, size_t max, size_t *count)
+static size_t skip_runes(struct kap_str s, size_t max, size_t *count)
 {
     size_t i = 0;
     for (*count = 0; i < s.n && *count < max; ++*count) {
@@ -96,19 +97,19 @@ void fmt_repeat(struct kap_buf *b, char c, size_t n)
         kap_buf_addc(b, c);
 }
 
-static void pad_with(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text, char left)
+static void pad_with(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text, char left_pad)
 {
     size_t runes;
-    (void)past_runes(text, SIZE_MAX, &runes);
+    (void)skip_runes(text, SIZE_MAX, &runes);
     const size_t missing = (size_t)sp->width > runes ? (size_t)sp->width - runes : 0;
     if (!sp->minus)
-        fmt_repeat(b, left, missing);
+        fmt_repeat(b, left_pad, missing);
     kap_buf_add(b, text);
     if (sp->minus)
         fmt_repeat(b, ' ', missing);
 }
 
-void fmt_pad_blank(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text)
+void fmt_pad_with_spaces(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text)
 {
     pad_with(b, sp, text, ' ');
 }
@@ -120,7 +121,7 @@ void fmt_pad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text)
 
 /* --- strings --- */
 
-static void hex_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
+static void add_hex_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
 {
     const char *prefix = !sp->sharp ? "" : sp->verb[0] == 'x' ? "0x" : "0X";
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
@@ -135,10 +136,10 @@ static void hex_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_
     fmt_pad(b, sp, kap_buf_str(&text));
 }
 
-static void quoted_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
+static void add_quoted_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf quoted = { .max = KAP_T_MAX_OUTPUT };
-    if (sp->sharp && fits_raw(s))
+    if (sp->sharp && can_backquote(s))
         kap_buf_addf(&quoted, "`%.*s`", KAP_STR_ARG(s));
     else
         quote_text(&quoted, s, sp->plus);
@@ -148,18 +149,18 @@ static void quoted_string(struct kap_buf *b, const struct fmt_spec *sp, struct k
 bool fmt_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
 {
     size_t count;
-    const struct kap_str cut = kap_strn(s.p, sp->has_prec ? past_runes(s, (size_t)sp->prec, &count) : s.n);
+    const struct kap_str cut = kap_strn(s.p, sp->has_prec ? skip_runes(s, (size_t)sp->prec, &count) : s.n);
     switch (sp->verb[0]) {
     case 'v':
-        if (sp->syntax)
-            quoted_string(b, sp, cut);
+        if (sp->is_go_syntax)
+            add_quoted_string(b, sp, cut);
         else
             fmt_pad(b, sp, cut);
         return true;
     case 's': fmt_pad(b, sp, cut); return true;
-    case 'q': quoted_string(b, sp, cut); return true;
+    case 'q': add_quoted_string(b, sp, cut); return true;
     case 'x':
-    case 'X': hex_string(b, sp, s); return true;
+    case 'X': add_hex_string(b, sp, s); return true;
     default: return false;
     }
 }

@@ -4,34 +4,34 @@
 #include "base/duration.h"
 #include "lang/template/times.h"
 
-static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);
+static void print_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);
 
-static struct fmt_spec as_bad(const struct fmt_spec *sp)
+static struct fmt_spec make_error_spec(const struct fmt_spec *sp)
 {
     struct fmt_spec v = *sp;
     v.verb[0] = 'v';
     v.verb_n = 1;
-    v.bad = true;
+    v.is_in_error_text = true;
     return v;
 }
 
 /* "%!s(float64=11)": the value as with %v, and with the flags, width and precision that were given. */
-static void print_bad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+static void print_bad_verb(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
-    const struct fmt_spec as_v = as_bad(sp);
+    const struct fmt_spec as_v = make_error_spec(sp);
     kap_buf_addf(b, "%%!%.*s(", (int)sp->verb_n, sp->verb);
     if (kap_t_is_nil(v)) {
         kap_buf_adds(b, "<nil>)");
         return;
     }
-    kap_buf_addf(b, "%s=", kap_t_type(v));
-    print(b, &as_v, v, 0);
+    kap_buf_addf(b, "%s=", kap_t_type_name(v));
+    print_value(b, &as_v, v, 0);
     kap_buf_addc(b, ')');
 }
 
 /* --- times and the like: %v %s %q %x see the text of their String method, others what they are made of --- */
 
-static void add_string_of(struct kap_buf *b, struct kap_tvalue v)
+static void add_string_form(struct kap_buf *b, struct kap_tvalue v)
 {
     switch (v.kind) {
     case KAP_T_TIME: kap_t_format_time(b, v, KAP_STR("2006-01-02 15:04:05.999999999 -0700 MST")); return;
@@ -45,9 +45,9 @@ static void add_string_of(struct kap_buf *b, struct kap_tvalue v)
 }
 
 /* A member of Go's time.Time. */
-static void print_time_member(struct kap_buf *b, const struct fmt_spec *sp, const char *type, int64_t value)
+static void print_time_field(struct kap_buf *b, const struct fmt_spec *sp, const char *type, int64_t value)
 {
-    const struct fmt_spec as_v = as_bad(sp);
+    const struct fmt_spec as_v = make_error_spec(sp);
     if (fmt_verb_is(sp, *type == '*' ? "bodxX" : "vdboOxXcqU")) {
         (void)fmt_integer(b, sp, value);
         return;
@@ -60,18 +60,18 @@ static void print_time_member(struct kap_buf *b, const struct fmt_spec *sp, cons
     kap_buf_addc(b, ')');
 }
 
-static void print_time_members(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
+static void print_time_fields(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
 {
     const int64_t ns = kap_t_split_time(kap_t_time(time_ns)).nsec;
     kap_buf_addc(b, '{');
-    print_time_member(b, sp, "uint64", ns);
+    print_time_field(b, sp, "uint64", ns);
     kap_buf_addc(b, ' ');
-    print_time_member(b, sp, "int64", kap_t_count_units(time_ns, KAP_S) - KAP_T_ZERO_TIME_S);
+    print_time_field(b, sp, "int64", kap_t_count_units(time_ns, KAP_S) - KAP_T_ZERO_TIME_S);
     kap_buf_addc(b, ' ');
     if (sp->verb[0] == 'v')
         fmt_pad(b, sp, KAP_STR("<nil>"));
     else
-        print_time_member(b, sp, "*time.Location", 0);
+        print_time_field(b, sp, "*time.Location", 0);
     kap_buf_addc(b, '}');
 }
 
@@ -80,82 +80,82 @@ static void print_time_syntax(struct kap_buf *b, const struct fmt_spec *sp, int6
     const struct kap_civil c = kap_t_split_time(kap_t_time(time_ns));
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_addf(&text, "time.Date(%lld, time.", (long long)c.year);
-    add_string_of(&text, (struct kap_tvalue){ .kind = KAP_T_MONTH, .i = c.month });
+    add_string_form(&text, (struct kap_tvalue){ .kind = KAP_T_MONTH, .i = c.month });
     kap_buf_addf(&text, ", %d, %d, %d, %d, %d, time.UTC)", c.day, c.hour, c.minute, c.second, c.nsec);
     fmt_pad(b, sp, kap_buf_str(&text));
 }
 
 static bool print_stringer(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
-    if (!sp->bad && !sp->syntax && fmt_verb_is(sp, "vsqxX")) {
+    if (!sp->is_in_error_text && !sp->is_go_syntax && fmt_verb_is(sp, "vsqxX")) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        add_string_of(&text, v);
+        add_string_form(&text, v);
         return fmt_string(b, sp, kap_buf_str(&text));
     }
     if (v.kind != KAP_T_TIME)
         return fmt_integer(b, sp, v.i);
-    if (sp->syntax && !sp->bad)
+    if (sp->is_go_syntax && !sp->is_in_error_text)
         print_time_syntax(b, sp, v.i);
     else
-        print_time_members(b, sp, v.i);
+        print_time_fields(b, sp, v.i);
     return true;
 }
 
 /* --- compound values: the verb applies to each element --- */
 
-static void print_pairs(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tpair *v, size_t n, bool keys,
+static void print_pairs(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tpair *v, size_t n, bool is_map,
                         int depth)
 {
     for (size_t i = 0; i < n; i++) {
         if (i > 0)
-            kap_buf_adds(b, sp->syntax ? ", " : " ");
-        if (keys) {
-            print(b, sp, kap_t_str(v[i].key), depth);
+            kap_buf_adds(b, sp->is_go_syntax ? ", " : " ");
+        if (is_map) {
+            print_value(b, sp, kap_t_str(v[i].key), depth);
             kap_buf_addc(b, ':');
-        } else if (sp->names || sp->syntax) {
+        } else if (sp->prints_names || sp->is_go_syntax) {
             kap_buf_addf(b, "%.*s:", KAP_STR_ARG(v[i].key));
         }
-        print(b, sp, v[i].v, depth);
+        print_value(b, sp, v[i].v, depth);
     }
 }
 
 static void print_struct(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tstruct *st, int depth)
 {
     const struct kap_tstruct *base = st->base;
-    kap_buf_adds(b, sp->syntax ? st->type : "");
+    kap_buf_adds(b, sp->is_go_syntax ? st->type : "");
     kap_buf_addc(b, '{');
     if (base) {
         const char *dot = strrchr(base->type, '.');
-        if (sp->names || sp->syntax)
+        if (sp->prints_names || sp->is_go_syntax)
             kap_buf_addf(b, "%s:", dot ? dot + 1 : base->type);
         print_struct(b, sp, base, depth + 1);
-        kap_buf_adds(b, st->n == base->n ? "" : sp->syntax ? ", " : " ");
+        kap_buf_adds(b, st->n == base->n ? "" : sp->is_go_syntax ? ", " : " ");
     }
-    const size_t shown = base ? base->n : 0;
-    print_pairs(b, sp, st->v + shown, st->n - shown, false, depth);
+    const size_t base_fields = base ? base->n : 0;
+    print_pairs(b, sp, st->v + base_fields, st->n - base_fields, false, depth);
     kap_buf_addc(b, '}');
 }
 
 static void print_compound(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
 {
-    const char *type = sp->syntax ? kap_t_type(v) : "";
-    if (v.kind == KAP_T_STRUCT && v.st->prints_json && !sp->syntax && fmt_verb_is(sp, "vsqxX")) {
+    const char *type = sp->is_go_syntax ? kap_t_type_name(v) : "";
+    if (v.kind == KAP_T_STRUCT && v.st->prints_json && !sp->is_go_syntax && fmt_verb_is(sp, "vsqxX")) {
         KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
         (void)fmt_string(b, sp, kap_t_json(v, &text) ? kap_buf_str(&text) : KAP_STR(""));
     } else if (v.kind == KAP_T_STRUCT) {
         print_struct(b, sp, v.st, depth);
     } else if (v.kind == KAP_T_MAP) {
-        kap_buf_addf(b, sp->syntax ? "%s{" : "map[", type);
+        kap_buf_addf(b, sp->is_go_syntax ? "%s{" : "map[", type);
         print_pairs(b, sp, v.map->v, v.map->n, true, depth);
-        kap_buf_addc(b, sp->syntax ? '}' : ']');
+        kap_buf_addc(b, sp->is_go_syntax ? '}' : ']');
     } else {
-        kap_buf_addf(b, "%s%c", type, sp->syntax ? '{' : '[');
+        kap_buf_addf(b, "%s%c", type, sp->is_go_syntax ? '{' : '[');
         for (size_t i = 0; i < v.list->n; i++) {
             if (i > 0)
-                kap_buf_adds(b, sp->syntax ? ", " : " ");
-            print(b, sp, v.list->v[i], depth);
+                kap_buf_adds(b, sp->is_go_syntax ? ", " : " ");
+            print_value(b, sp, v.list->v[i], depth);
         }
-        kap_buf_addc(b, sp->syntax ? '}' : ']');
+        kap_buf_addc(b, sp->is_go_syntax ? '}' : ']');
     }
 }
 
@@ -164,11 +164,11 @@ static void print_compound(struct kap_buf *b, const struct fmt_spec *sp, struct 
 static void print_nil(struct kap_buf *b, const struct fmt_spec *sp, int depth)
 {
     if (depth > 0)
-        kap_buf_adds(b, sp->syntax ? "interface {}(nil)" : "<nil>");
+        kap_buf_adds(b, sp->is_go_syntax ? "interface {}(nil)" : "<nil>");
     else if (sp->verb[0] == 'v' || sp->verb[0] == 'T')
         fmt_pad(b, sp, KAP_STR("<nil>"));
     else
-        print_bad(b, sp, (struct kap_tvalue){ .kind = KAP_T_NIL });
+        print_bad_verb(b, sp, (struct kap_tvalue){ .kind = KAP_T_NIL });
 }
 
 static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
@@ -180,21 +180,21 @@ static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_
                                       .has_prec = sp->has_prec,
                                       .width = sp->width,
                                       .prec = sp->prec };
-    (void)fmt_string(b, &as_text, kap_str(kap_t_type(v)));
+    (void)fmt_string(b, &as_text, kap_str(kap_t_type_name(v)));
 }
 
 /* Unlike in Go, a number is converted to the type of the verb. %d cuts off the fraction, as int() of lambda expressions does. */
 static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     if (v.kind != KAP_T_FLOAT)
-        return fmt_integer(b, sp, v.i) || (!sp->strict && fmt_float(b, sp, (double)v.i));
-    if (!sp->strict && sp->verb[0] == 'd' && v.f >= (double)INT64_MIN && v.f < -(double)INT64_MIN)
+        return fmt_integer(b, sp, v.i) || (!sp->is_strict && fmt_float(b, sp, (double)v.i));
+    if (!sp->is_strict && sp->verb[0] == 'd' && v.f >= (double)INT64_MIN && v.f < -(double)INT64_MIN)
         return fmt_integer(b, sp, (int64_t)v.f);
     return fmt_float(b, sp, v.f);
 }
 
 /* False: the verb has no meaning for it. */
-static bool print_known(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
+static bool print_by_kind(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
 {
     switch (v.kind) {
     case KAP_T_BOOL:
@@ -220,7 +220,7 @@ static bool print_known(struct kap_buf *b, const struct fmt_spec *sp, struct kap
     return true;
 }
 
-static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
+static void print_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
 {
     if (depth > KAP_T_MAX_DEPTH || b->failed)
         return;
@@ -228,11 +228,11 @@ static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalu
         print_nil(b, sp, depth);
     else if (sp->verb[0] == 'T')
         print_type(b, sp, v);
-    else if (sp->verb[0] == 'p' || !print_known(b, sp, v, depth)) /* no value has an address */
-        print_bad(b, sp, v);
+    else if (sp->verb[0] == 'p' || !print_by_kind(b, sp, v, depth)) /* no value has an address */
+        print_bad_verb(b, sp, v);
 }
 
 void fmt_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
-    print(b, sp, v, 0);
+    print_value(b, sp, v, 0);
 }

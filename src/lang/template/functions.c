@@ -13,27 +13,27 @@ static KAP_T_FN(fn_len)
     case KAP_T_LIST: len = (int64_t)a[0].list->n; break;
     case KAP_T_NIL:
     case KAP_T_NONE: return kap_t_fail(c, "len of nil pointer");
-    default: return kap_t_fail(c, "len of type %s", kap_t_type(a[0]));
+    default: return kap_t_fail(c, "len of type %s", kap_t_type_name(a[0]));
     }
     *ret = (struct kap_tvalue){ .kind = KAP_T_INT, .i = len };
     return true;
 }
 
-static bool index_number(struct kap_tcall *c, struct kap_tvalue key, size_t n, size_t *ret)
+static bool read_index(struct kap_tcall *c, struct kap_tvalue key, size_t n, size_t *ret)
 {
     if (kap_t_basic(key) != KAP_T_BASIC_INT)
-        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type(key));
+        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type_name(key));
     if (key.i < 0 || (uint64_t)key.i >= n)
         return kap_t_fail(c, "index out of range: %lld", (long long)key.i);
     *ret = (size_t)key.i;
     return true;
 }
 
-static bool index_map(struct kap_tcall *c, const struct kap_tmap *m, struct kap_tvalue key, struct kap_tvalue *ret)
+static bool look_up_key(struct kap_tcall *c, const struct kap_tmap *m, struct kap_tvalue key, struct kap_tvalue *ret)
 {
     if (key.kind != KAP_T_STRING)
-        return kap_t_fail(c, "value has type %s; should be string", kap_t_type(key));
-    *ret = m->strings ? kap_t_str(KAP_STR("")) : (struct kap_tvalue){ .kind = KAP_T_NIL };
+        return kap_t_fail(c, "value has type %s; should be string", kap_t_type_name(key));
+    *ret = m->has_string_values ? kap_t_str(KAP_STR("")) : (struct kap_tvalue){ .kind = KAP_T_NIL };
     for (size_t i = 0; i < m->n; i++)
         if (kap_str_eq(m->v[i].key, key.s))
             *ret = m->v[i].v;
@@ -48,32 +48,32 @@ static KAP_T_FN(fn_index)
     for (size_t i = 1; i < n; i++) {
         size_t k = 0;
         if (v.kind == KAP_T_MAP) {
-            if (!index_map(c, v.map, a[i], &v))
+            if (!look_up_key(c, v.map, a[i], &v))
                 return false;
         } else if (v.kind == KAP_T_LIST) {
-            if (!index_number(c, a[i], v.list->n, &k))
+            if (!read_index(c, a[i], v.list->n, &k))
                 return false;
             v = v.list->v[k];
         } else if (v.kind == KAP_T_STRING) {
-            if (!index_number(c, a[i], v.s.n, &k))
+            if (!read_index(c, a[i], v.s.n, &k))
                 return false;
             v = (struct kap_tvalue){ .kind = KAP_T_INT, .i = (unsigned char)v.s.p[k] };
         } else if (kap_t_is_nil(v)) {
             return kap_t_fail(c, "index of nil pointer");
         } else {
-            return kap_t_fail(c, "can't index item of type %s", kap_t_type(v));
+            return kap_t_fail(c, "can't index item of type %s", kap_t_type_name(v));
         }
     }
     *ret = v;
     return true;
 }
 
-static bool slice_end(struct kap_tcall *c, struct kap_tvalue v, size_t len, int64_t *ret)
+static bool read_slice_bound(struct kap_tcall *c, struct kap_tvalue v, size_t len, int64_t *ret)
 {
     if (kap_t_is_nil(v))
         return kap_t_fail(c, "cannot index slice/array with nil");
     if (kap_t_basic(v) != KAP_T_BASIC_INT)
-        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type(v));
+        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type_name(v));
     if (v.i < 0 || (uint64_t)v.i > len)
         return kap_t_fail(c, "index out of range: %lld", (long long)v.i);
     *ret = v.i;
@@ -83,29 +83,29 @@ static bool slice_end(struct kap_tcall *c, struct kap_tvalue v, size_t len, int6
 /* slice "abcdef" 1 3 */
 static KAP_T_FN(fn_slice)
 {
-    const bool list = a[0].kind == KAP_T_LIST;
+    const bool is_list = a[0].kind == KAP_T_LIST;
     if (kap_t_is_nil(a[0]))
         return kap_t_fail(c, "slice of untyped nil");
     if (n > 4)
         return kap_t_fail(c, "too many slice indexes: %zu", n - 1);
-    if (!list && kap_t_basic(a[0]) != KAP_T_BASIC_STRING)
-        return kap_t_fail(c, "can't slice item of type %s", kap_t_type(a[0]));
-    if (!list && n == 4)
+    if (!is_list && kap_t_basic(a[0]) != KAP_T_BASIC_STRING)
+        return kap_t_fail(c, "can't slice item of type %s", kap_t_type_name(a[0]));
+    if (!is_list && n == 4)
         return kap_t_fail(c, "cannot 3-index slice a string");
-    const size_t len = list ? a[0].list->n : a[0].s.n;
-    int64_t at[3] = { 0, (int64_t)len, (int64_t)len };
+    const size_t len = is_list ? a[0].list->n : a[0].s.n;
+    int64_t bounds[3] = { 0, (int64_t)len, (int64_t)len };
     for (size_t i = 1; i < n; i++)
-        if (!slice_end(c, a[i], len, &at[i - 1]))
+        if (!read_slice_bound(c, a[i], len, &bounds[i - 1]))
             return false;
-    if (at[0] > at[1] || at[1] > at[2])
-        return kap_t_fail(c, "invalid slice index: %lld > %lld", (long long)at[at[0] > at[1] ? 0 : 1],
-                          (long long)at[at[0] > at[1] ? 1 : 2]);
-    const size_t size = (size_t)(at[1] - at[0]);
+    if (bounds[0] > bounds[1] || bounds[1] > bounds[2])
+        return kap_t_fail(c, "invalid slice index: %lld > %lld", (long long)bounds[bounds[0] > bounds[1] ? 0 : 1],
+                          (long long)bounds[bounds[0] > bounds[1] ? 1 : 2]);
+    const size_t size = (size_t)(bounds[1] - bounds[0]);
     *ret = a[0];
-    if (list)
-        *ret = kap_t_list(c->arena, a[0].list->type, a[0].list->v + at[0], size);
+    if (is_list)
+        *ret = kap_t_list(c->arena, a[0].list->type, a[0].list->v + bounds[0], size);
     else
-        ret->s = kap_strn(a[0].s.p + at[0], size);
+        ret->s = kap_strn(a[0].s.p + bounds[0], size);
     return true;
 }
 
@@ -113,7 +113,7 @@ static KAP_T_FN(fn_slice)
 static KAP_T_FN(fn_call)
 {
     return kap_t_is_nil(a[0]) ? kap_t_fail(c, "call of nil")
-                              : kap_t_fail(c, "non-function %s of type %s", "value", kap_t_type(a[0]));
+                              : kap_t_fail(c, "non-function %s of type %s", "value", kap_t_type_name(a[0]));
 }
 
 static const struct kap_tfn functions[] = {
@@ -147,7 +147,7 @@ const struct kap_tfn *kap_tfn_find(struct kap_str name, unsigned flags)
                                                     kap_t_prometheus_functions, kap_t_alertmanager_functions };
     for (size_t i = 0; i < KAP_COUNT(tables); i++)
         for (const struct kap_tfn *fn = tables[i]; fn->name; fn++)
-            if (kap_str_is(name, fn->name) && (!fn->flag || (flags & fn->flag)))
+            if (kap_str_is(name, fn->name) && (!fn->required_flags || (flags & fn->required_flags)))
                 return fn;
     return NULL;
 }

@@ -7,7 +7,7 @@
 /* call.c */
 bool kap_t_fail(struct kap_tcall *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Gives the buffer's text back, and frees it. */
-bool kap_t_give(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret);
+bool kap_t_return_text(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret);
 
 static inline struct kap_tvalue kap_t_bool(bool b)
 {

@@ -18,7 +18,7 @@ static bool read_number(struct kap_tcall *c, struct kap_tvalue v, double *ret)
     case KAP_T_INT64: *ret = (double)v.i; return true;
     case KAP_T_DURATION: *ret = (double)v.i / 1e9; return true;
     case KAP_T_STRING: break;
-    default: return kap_t_fail(c, "can't convert %s to float", kap_t_is_nil(v) ? "<nil>" : kap_t_type(v));
+    default: return kap_t_fail(c, "can't convert %s to float", kap_t_is_nil(v) ? "<nil>" : kap_t_type_name(v));
     }
     if (kap_str_to_f64(v.s, ret))
         return true;
@@ -28,48 +28,49 @@ static bool read_number(struct kap_tcall *c, struct kap_tvalue v, double *ret)
 }
 
 /* With four significant digits. */
-static bool give_rounded(struct kap_tcall *c, double f, const char *prefix, const char *unit, struct kap_tvalue *ret)
+static bool return_rounded(struct kap_tcall *c, double f, const char *prefix, const char *unit, struct kap_tvalue *ret)
 {
     struct kap_buf b = { 0 };
     kap_number_format(&b, f, 'g', 4);
     kap_buf_addf(&b, "%s%s", prefix, unit);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
-static bool give_fraction(struct kap_tcall *c, double f, const char *unit, struct kap_tvalue *ret)
+static bool return_scaled_small(struct kap_tcall *c, double f, const char *unit, struct kap_tvalue *ret)
 {
     static const char *const prefixes[PREFIXES] = { "", "m", "u", "n", "p", "f", "a", "z", "y" };
     size_t i = 0;
     for (; i + 1 < PREFIXES && f != 0 && fabs(f) < 1; i++)
         f *= 1000;
-    return give_rounded(c, f, prefixes[i], unit, ret);
+    return return_rounded(c, f, prefixes[i], unit, ret);
 }
 
-static bool give_multiple(struct kap_tcall *c, double f, int base, struct kap_tvalue *ret)
+static bool return_scaled_large(struct kap_tcall *c, double f, int base, struct kap_tvalue *ret)
 {
     static const char *const prefixes[PREFIXES] = { "", "k", "M", "G", "T", "P", "E", "Z", "Y" };
     size_t i = 0;
     for (; i + 1 < PREFIXES && isfinite(f) && fabs(f) >= base; i++)
         f /= base;
-    return give_rounded(c, f, prefixes[i], i > 0 && base == 1024 ? "i" : "", ret);
+    return return_rounded(c, f, prefixes[i], i > 0 && base == 1024 ? "i" : "", ret);
 }
 
 static KAP_T_FN(fn_humanize)
 {
     double f;
-    return read_number(c, a[0], &f) && (fabs(f) < 1 ? give_fraction(c, f, "", ret) : give_multiple(c, f, 1000, ret));
+    return read_number(c, a[0], &f) &&
+           (fabs(f) < 1 ? return_scaled_small(c, f, "", ret) : return_scaled_large(c, f, 1000, ret));
 }
 
 static KAP_T_FN(fn_humanize_1024)
 {
     double f;
-    return read_number(c, a[0], &f) && give_multiple(c, f, 1024, ret);
+    return read_number(c, a[0], &f) && return_scaled_large(c, f, 1024, ret);
 }
 
 static KAP_T_FN(fn_humanize_percentage)
 {
     double f;
-    return read_number(c, a[0], &f) && give_rounded(c, f * 100, "", "%", ret);
+    return read_number(c, a[0], &f) && return_rounded(c, f * 100, "", "%", ret);
 }
 
 /* Out of range, the result is that of Go on amd64. */
@@ -84,9 +85,9 @@ static KAP_T_FN(fn_humanize_duration)
     if (!read_number(c, a[0], &f))
         return false;
     if (!isfinite(f))
-        return give_rounded(c, f, "", "", ret);
+        return return_rounded(c, f, "", "", ret);
     if (fabs(f) < 60)
-        return give_fraction(c, f, "s", ret);
+        return return_scaled_small(c, f, "s", ret);
     const long long seconds = truncate_float(fabs(f));
     struct kap_buf b = { 0 };
     kap_buf_adds(&b, f < 0 ? "-" : "");
@@ -95,11 +96,11 @@ static KAP_T_FN(fn_humanize_duration)
     if (seconds / 3600)
         kap_buf_addf(&b, "%lldh ", seconds / 3600 % 24);
     kap_buf_addf(&b, "%lldm %llds", seconds / 60 % 60, seconds % 60);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 /* Prometheus' times are whole milliseconds. */
-static bool give_time(struct kap_tcall *c, double seconds, struct kap_tvalue *ret)
+static bool return_time(struct kap_tcall *c, double seconds, struct kap_tvalue *ret)
 {
     const int64_t ns = truncate_float(seconds * 1e9);
     *ret = kap_t_time(ns - ns % KAP_MS);
@@ -118,13 +119,13 @@ static KAP_T_FN(fn_humanize_timestamp)
     struct kap_tvalue time;
     if (!read_number(c, a[0], &f))
         return false;
-    return isfinite(f) ? give_time(c, f, &time) && kap_fn_print(c, &time, 1, ret) : give_rounded(c, f, "", "", ret);
+    return isfinite(f) ? return_time(c, f, &time) && kap_fn_print(c, &time, 1, ret) : return_rounded(c, f, "", "", ret);
 }
 
 static KAP_T_FN(fn_to_time)
 {
     double f;
-    return read_number(c, a[0], &f) && give_time(c, f, ret);
+    return read_number(c, a[0], &f) && return_time(c, f, ret);
 }
 
 static KAP_T_FN(fn_to_duration)

@@ -27,7 +27,7 @@ static bool map_runes(struct kap_tcall *c, struct kap_str s, UChar32 (*change)(U
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     for (size_t i = 0; i < s.n;)
         add_rune(&b, change(read_rune(s, &i)));
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 static KAP_T_FN(fn_to_upper)
@@ -50,7 +50,7 @@ static KAP_T_FN(fn_title_initials)
         add_rune(&b, in_word ? rune : u_totitle(rune));
         in_word = rune < 0x80 ? u_isalnum(rune) || rune == '_' : !u_isUWhiteSpace(rune);
     }
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 /* Go's cases.Title: the other letters become small, and a single '.', ':' or apostrophe does not end a word. */
@@ -69,7 +69,7 @@ static KAP_T_FN(fn_title_words)
         in_word = u_hasBinaryProperty(rune, UCHAR_CASED) || (in_word && (continues || (is_joiner && !after_joiner)));
         after_joiner = is_joiner;
     }
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 static KAP_T_FN(fn_trim_space)
@@ -107,7 +107,7 @@ static KAP_T_FN(fn_replace_all)
         return kap_t_fail(c, "regexp: Compile(`%.*s`): %s", KAP_STR_ARG(a[0].s), why.msg);
     const bool ok = kap_regex_replace(re, a[2].s, a[1].s, &b, c->err) == KAP_OK;
     kap_regex_unref(re);
-    return ok && kap_t_give(c, &b, ret);
+    return ok && kap_t_return_text(c, &b, ret);
 }
 
 static KAP_T_FN(fn_safe_html)

@@ -8,7 +8,7 @@ KAP_T_FN(kap_fn_print)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     kap_t_print(&b, a, n);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_FN(kap_fn_println)
@@ -20,35 +20,35 @@ KAP_T_FN(kap_fn_println)
         kap_t_print(&b, &a[i], 1);
     }
     kap_buf_addc(&b, '\n');
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_FN(kap_fn_printf)
 {
     if (a[0].kind != KAP_T_STRING)
-        return kap_t_fail(c, "wrong type for value; expected string; got %s", kap_t_type(a[0]));
+        return kap_t_fail(c, "wrong type for value; expected string; got %s", kap_t_type_name(a[0]));
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     if (c->flags & KAP_T_DIALECTS)
         kap_t_printf_strictly(&b, a[0].s, a + 1, n - 1);
     else
         kap_t_printf(&b, a[0].s, a + 1, n - 1);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 /* What html, js and urlquery work on: a string as it is, else as print shows it. */
-static struct kap_str args_text(struct kap_tcall *c, const struct kap_tvalue *a, size_t n)
+static struct kap_str join_args(struct kap_tcall *c, const struct kap_tvalue *a, size_t n)
 {
     if (n == 1 && a[0].kind == KAP_T_STRING)
         return a[0].s;
     KAP_AUTO_BUF struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    struct kap_tvalue *shown = KAP_ARENA_ARRAY(c->arena, struct kap_tvalue, n);
+    struct kap_tvalue *printed = KAP_ARENA_ARRAY(c->arena, struct kap_tvalue, n);
     for (size_t i = 0; i < n; i++)
-        shown[i] = kap_t_is_nil(a[i]) ? kap_t_str(KAP_STR("<no value>")) : a[i];
-    kap_t_print(&b, shown, n);
+        printed[i] = kap_t_is_nil(a[i]) ? kap_t_str(KAP_STR("<no value>")) : a[i];
+    kap_t_print(&b, printed, n);
     return kap_arena_str(c->arena, kap_buf_str(&b));
 }
 
-void kap_t_html(struct kap_buf *b, struct kap_str s)
+void kap_t_escape_html(struct kap_buf *b, struct kap_str s)
 {
     static const struct kap_escapes entities = {
         { 1, ['"'] = 2, ['&'] = 3, ['\''] = 4, ['<'] = 5, ['>'] = 6 },
@@ -66,14 +66,14 @@ void kap_t_html(struct kap_buf *b, struct kap_str s)
 KAP_T_FN(kap_fn_html)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    kap_t_html(&b, args_text(c, a, n));
-    return kap_t_give(c, &b, ret);
+    kap_t_escape_html(&b, join_args(c, a, n));
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_FN(kap_fn_js)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    const struct kap_str s = args_text(c, a, n);
+    const struct kap_str s = join_args(c, a, n);
     for (size_t i = 0, width; i < s.n; i += width) {
         uint32_t rune = 0;
         width = kap_utf8_decode(s.p + i, s.n - i, &rune);
@@ -81,29 +81,29 @@ KAP_T_FN(kap_fn_js)
         width += !valid;
         if (valid && (rune == '\\' || rune == '\'' || rune == '"'))
             kap_buf_addf(&b, "\\%c", (char)rune);
-        else if (valid &&
-                 (rune < ' ' || (rune < 0x80 && strchr("<>&=", (int)rune)) || (rune >= 0x80 && !kap_t_printable(rune))))
+        else if (valid && (rune < ' ' || (rune < 0x80 && strchr("<>&=", (int)rune)) ||
+                           (rune >= 0x80 && !kap_t_is_printable(rune))))
             kap_buf_addf(&b, "\\u%04X", rune);
         else
             kap_buf_addn(&b, s.p + i, width);
     }
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_FN(kap_fn_urlquery)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    kap_url_escape(&b, args_text(c, a, n));
-    return kap_t_give(c, &b, ret);
+    kap_url_escape(&b, join_args(c, a, n));
+    return kap_t_return_text(c, &b, ret);
 }
 
-static bool json_text(struct kap_tcall *c, struct kap_tvalue v, const char *end, struct kap_tvalue *ret)
+static bool return_json(struct kap_tcall *c, struct kap_tvalue v, const char *suffix, struct kap_tvalue *ret)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     kap_buf_reserve(&b, 1000); /* as much as the data of an event take */
     (void)kap_t_json(v, &b);   /* a NaN is null: it costs no text */
-    kap_buf_adds(&b, end);
-    if (!kap_t_give(c, &b, ret))
+    kap_buf_adds(&b, suffix);
+    if (!kap_t_return_text(c, &b, ret))
         return false;
     ret->kind = KAP_T_JS;
     return true;
@@ -111,10 +111,10 @@ static bool json_text(struct kap_tcall *c, struct kap_tvalue v, const char *end,
 
 KAP_T_FN(kap_fn_json)
 {
-    return json_text(c, a[0], "\n", ret);
+    return return_json(c, a[0], "\n", ret);
 }
 
 KAP_T_FN(kap_fn_json_compact)
 {
-    return json_text(c, a[0], "", ret);
+    return return_json(c, a[0], "", ret);
 }

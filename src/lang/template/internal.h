@@ -10,7 +10,7 @@
 #define KAP_T_MAX_STEPS 200000
 #define KAP_T_MAX_DEPTH 100 /* of nesting, and of templates that run templates */
 #define KAP_T_MAX_ARGS 32
-#define KAP_T_ESCAPERS 3
+#define KAP_T_MAX_ESCAPERS 3
 #define KAP_T_DIALECTS (KAP_TEMPLATE_PROMETHEUS | KAP_TEMPLATE_ALERTMANAGER)
 
 struct kap_rule_data;
@@ -70,10 +70,10 @@ struct kap_tnode {
     size_t npath;
     struct kap_str decl[2]; /* variables that a pipe sets */
     size_t ndecl;
-    bool assign; /* = rather than := */
+    bool is_assignment; /* = rather than := */
     const struct kap_tfn *fn;
     struct kap_tvalue value;
-    uint8_t escapers[KAP_T_ESCAPERS];
+    uint8_t escapers[KAP_T_MAX_ESCAPERS];
 };
 
 struct kap_tdefine {
@@ -84,16 +84,16 @@ struct kap_tdefine {
 };
 
 struct kap_template {
-    uint32_t shared; /* references to one of kap_template_new() */
+    uint32_t refs; /* references to one of kap_template_new() */
     struct kap_arena *arena;
     char *name;
     struct kap_str text;
     unsigned flags;
     struct kap_tnode *root;
     struct kap_tdefine *defines;
-    size_t mistake;     /* byte in the text that the failure of parsing is about */
-    const char *broken; /* HTML that values cannot be put into safely: why rendering fails; NULL: it does not */
-    const char *doubt;  /* why it will fail if it comes to that; NULL: nothing is known */
+    size_t error_pos;           /* byte in the text that the failure of parsing is about */
+    const char *render_error;   /* HTML that values cannot be put into safely: why rendering fails; NULL: it does not */
+    const char *possible_error; /* why it will fail if it comes to that; NULL: nothing is known */
 };
 
 /* Functions: false: the message is in err. */
@@ -107,13 +107,13 @@ struct kap_tfn {
     const char *name;
     int min, max; /* arguments; max -1: any number */
     bool (*call)(struct kap_tcall *c, const struct kap_tvalue *args, size_t n, struct kap_tvalue *ret);
-    unsigned flag;  /* it exists only in templates with one of these flags; 0: in all */
-    size_t strings; /* so many of the first arguments must be strings */
+    unsigned required_flags; /* it exists only in templates with one of these flags; 0: in all */
+    size_t string_args;      /* so many of the first arguments must be strings */
 };
 const struct kap_tfn *kap_tfn_find(struct kap_str name, unsigned flags);
 /* Finding a method returns NULL if the value has none of that name. */
 struct kap_tmethod {
-    enum kap_tkind of;
+    enum kap_tkind receiver_kind;
     int nargs;
     const char *name;
     bool (*call)(struct kap_tcall *c, struct kap_tvalue self, const struct kap_tvalue *args, struct kap_tvalue *ret);
@@ -123,7 +123,7 @@ const struct kap_tmethod *kap_tmethod_find_alertmanager(struct kap_tvalue of, st
 
 enum kap_status kap_template_parse(struct kap_template *t, struct kap_error *err);  /* parse.c */
 enum kap_status kap_template_escape(struct kap_template *t, struct kap_error *err); /* escape.c */
-struct kap_tnode *kap_template_find(const struct kap_template *t, struct kap_str name);
+struct kap_tnode *kap_template_find_body(const struct kap_template *t, struct kap_str name);
 /* exec.c: kap_template_render() with the data that Prometheus' functions read */
 enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue dot, const struct kap_rule_data *rule,
                                  struct kap_arena *scratch, struct kap_buf *out, struct kap_error *err);
@@ -133,7 +133,7 @@ const struct kap_tnode *kap_template_find_node(const struct kap_template *t, kap
 const struct kap_tnode *kap_template_find_undefined_call(const struct kap_template *t);
 /* printf.c: kap_t_printf() without converting between integers and floats */
 void kap_t_printf_strictly(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);
-void kap_tnode_text(struct kap_buf *b, const struct kap_tnode *n);    /* as Go prints it in messages */
+void kap_tnode_print(struct kap_buf *b, const struct kap_tnode *n);   /* as Go prints it in messages */
 size_t kap_template_line(const struct kap_template *t, size_t pos);   /* from 1 */
 size_t kap_template_column(const struct kap_template *t, size_t pos); /* bytes before pos in its line */
 /* entities.c: appends s with HTML's character references replaced, if they matter for an analysis of syntax: all
@@ -142,12 +142,12 @@ void kap_template_unescape(struct kap_buf *b, struct kap_str s);
 /* escapers.c: appends the escaped form of v */
 void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v);
 /* functions_text.c: appends what the function html makes of s */
-void kap_t_html(struct kap_buf *b, struct kap_str s);
+void kap_t_escape_html(struct kap_buf *b, struct kap_str s);
 /* value.c */
 struct kap_tvalue kap_t_typed_map(struct kap_arena *a, const char *type, bool strings, const struct kap_tpair *v,
                                   size_t n);
-const char *kap_t_type(struct kap_tvalue v); /* Go's name */
-bool kap_t_truth(struct kap_tvalue v);
+const char *kap_t_type_name(struct kap_tvalue v); /* Go's name */
+bool kap_t_is_true(struct kap_tvalue v);
 enum kap_t_basic { KAP_T_BASIC_NONE, KAP_T_BASIC_BOOL, KAP_T_BASIC_INT, KAP_T_BASIC_FLOAT, KAP_T_BASIC_STRING };
 enum kap_t_basic kap_t_basic(struct kap_tvalue v); /* of which basic type Go's type is made */
 static inline bool kap_t_is_nil(struct kap_tvalue v)
@@ -156,6 +156,6 @@ static inline bool kap_t_is_nil(struct kap_tvalue v)
 }
 /* fmt_text.c */
 void kap_t_quote(struct kap_buf *b, struct kap_str s); /* %q */
-bool kap_t_printable(uint32_t rune);                   /* as unicode.IsPrint */
+bool kap_t_is_printable(uint32_t rune);                /* as unicode.IsPrint */
 
 #endif

@@ -11,12 +11,12 @@ static bool is_space(char c)
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static bool starts(const struct lexer *lx, const char *text)
+static bool is_at(const struct lexer *lx, const char *text)
 {
     return kap_str_has_prefix(kap_strn(lx->text.p + lx->at, lx->text.n - lx->at), kap_str(text));
 }
 
-static struct token token(struct lexer *lx, enum token_kind kind, size_t start)
+static struct token make_token(struct lexer *lx, enum token_kind kind, size_t start)
 {
     return (struct token){ .kind = kind, .pos = start, .text = kap_strn(lx->text.p + start, lx->at - start) };
 }
@@ -29,20 +29,20 @@ static struct token lex_error(struct lexer *lx, size_t pos, const char *message)
 }
 
 /* With the character at the lexer's position: "bad character U+0022 '"'". */
-static struct token lex_bad(struct lexer *lx, size_t pos, const char *message)
+static struct token lex_bad_character(struct lexer *lx, size_t pos, const char *message)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     uint32_t rune = 0xfffd;
     (void)kap_utf8_decode(lx->text.p + lx->at, lx->text.n - lx->at, &rune);
     kap_t_printf(&b, KAP_STR("%#U"), &(struct kap_tvalue){ .kind = KAP_T_INT, .i = rune }, 1);
-    (void)snprintf(lx->bad, sizeof lx->bad, "%s %s", message, kap_buf_str(&b).p);
-    return lex_error(lx, pos, lx->bad);
+    (void)snprintf(lx->error_text, sizeof lx->error_text, "%s %s", message, kap_buf_str(&b).p);
+    return lex_error(lx, pos, lx->error_text);
 }
 
 /* "{{-" with a space trims the text before it. */
-static bool trim_marker(const struct lexer *lx)
+static bool is_at_trim_marker(const struct lexer *lx)
 {
-    return starts(lx, "{{-") && lx->at + 3 < lx->text.n && is_space(lx->text.p[lx->at + 3]);
+    return is_at(lx, "{{-") && lx->at + 3 < lx->text.n && is_space(lx->text.p[lx->at + 3]);
 }
 
 static void skip_trimmed(struct lexer *lx)
@@ -58,60 +58,60 @@ static struct token lex_text(struct lexer *lx)
 {
     skip_trimmed(lx);
     const size_t start = lx->at;
-    while (lx->at < lx->text.n && !starts(lx, "{{"))
+    while (lx->at < lx->text.n && !is_at(lx, "{{"))
         lx->at++;
     if (lx->at == lx->text.n && lx->at == start)
-        return token(lx, TK_EOF, start);
-    struct token text = token(lx, TK_TEXT, start);
-    if (trim_marker(lx))
+        return make_token(lx, TK_EOF, start);
+    struct token text = make_token(lx, TK_TEXT, start);
+    if (is_at_trim_marker(lx))
         while (text.text.n && is_space(text.text.p[text.text.n - 1]))
             text.text.n--;
     if (text.text.n)
         return text;
     if (lx->at == lx->text.n)
-        return token(lx, TK_EOF, lx->at);
+        return make_token(lx, TK_EOF, lx->at);
     return (struct token){ .kind = TK_LEFT };
 }
 
 /* At "{{": true when it was a comment, which is skipped; *bad: it does not end. */
-static bool skip_comment(struct lexer *lx, const char **bad)
+static bool skip_comment(struct lexer *lx, const char **error)
 {
-    size_t p = lx->at + (trim_marker(lx) ? 4 : 2);
-    if (trim_marker(lx))
+    size_t p = lx->at + (is_at_trim_marker(lx) ? 4 : 2);
+    if (is_at_trim_marker(lx))
         while (p < lx->text.n && is_space(lx->text.p[p]))
             p++;
     if (p + 1 >= lx->text.n || lx->text.p[p] != '/' || lx->text.p[p + 1] != '*')
         return false;
     const char *end = memmem(lx->text.p + p, lx->text.n - p, "*/", 2);
     if (!end) {
-        *bad = "unclosed comment";
+        *error = "unclosed comment";
         return true;
     }
     lx->at = (size_t)(end - lx->text.p) + 2;
     if (lx->at < lx->text.n && is_space(lx->text.p[lx->at]) &&
         kap_str_has_prefix(kap_str_trim(kap_strn(lx->text.p + lx->at, lx->text.n - lx->at)), KAP_STR("-}}"))) {
-        while (!starts(lx, "-}}"))
+        while (!is_at(lx, "-}}"))
             lx->at++;
         lx->at += 3;
         lx->trim_next = true;
-    } else if (starts(lx, "}}")) {
+    } else if (is_at(lx, "}}")) {
         lx->at += 2;
     } else {
-        *bad = "comment ends before closing delimiter";
+        *error = "comment ends before closing delimiter";
     }
     return true;
 }
 
 static struct token lex_left(struct lexer *lx)
 {
-    const char *bad = NULL;
+    const char *error = NULL;
     const size_t start = lx->at;
-    if (skip_comment(lx, &bad))
-        return bad ? lex_error(lx, start, bad) : (struct token){ .kind = TK_TEXT };
-    lx->at += trim_marker(lx) ? 3 : 2;
+    if (skip_comment(lx, &error))
+        return error ? lex_error(lx, start, error) : (struct token){ .kind = TK_TEXT };
+    lx->at += is_at_trim_marker(lx) ? 3 : 2;
     lx->in_action = true;
     lx->parens = 0;
-    return token(lx, TK_LEFT, start);
+    return make_token(lx, TK_LEFT, start);
 }
 
 static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
@@ -121,7 +121,7 @@ static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
         const char c = lx->text.p[lx->at];
         if (c == quote) {
             lx->at++;
-            return token(lx, kind, start);
+            return make_token(lx, kind, start);
         }
         if (c == '\n' && quote != '`')
             break;
@@ -134,14 +134,14 @@ static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
                                     : "unterminated character constant");
 }
 
-static bool word_ends(const struct lexer *lx)
+static bool is_at_word_end(const struct lexer *lx)
 {
     if (lx->at >= lx->text.n || is_space(lx->text.p[lx->at]) || strchr(".,|:()", lx->text.p[lx->at]))
         return true;
-    return starts(lx, "}}");
+    return is_at(lx, "}}");
 }
 
-static bool keyword(struct kap_str s)
+static bool is_keyword(struct kap_str s)
 {
     static const char *const words[] = { "block", "break", "continue", "define",   "else",
                                          "end",   "if",    "range",    "template", "with" };
@@ -153,19 +153,19 @@ static bool keyword(struct kap_str s)
 
 static void skip_word(struct lexer *lx)
 {
-    while (lx->at < lx->text.n && is_word(lx->text.p[lx->at]))
+    while (lx->at < lx->text.n && is_identifier_char(lx->text.p[lx->at]))
         lx->at++;
 }
 
 static struct token lex_word(struct lexer *lx, size_t start, enum token_kind kind)
 {
     skip_word(lx);
-    if (!word_ends(lx))
-        return lex_bad(lx, start, "bad character");
-    struct token tok = token(lx, kind, start);
+    if (!is_at_word_end(lx))
+        return lex_bad_character(lx, start, "bad character");
+    struct token tok = make_token(lx, kind, start);
     if (kind != TK_WORD)
         return tok;
-    if (keyword(tok.text))
+    if (is_keyword(tok.text))
         tok.kind = TK_KEYWORD;
     else if (kap_str_is(tok.text, "true") || kap_str_is(tok.text, "false"))
         tok.kind = TK_BOOL;
@@ -206,7 +206,7 @@ static bool scan_number(struct lexer *lx)
             ;
     }
     accept(lx, "i");
-    const bool letter = lx->at < lx->text.n && is_word(lx->text.p[lx->at]);
+    const bool letter = lx->at < lx->text.n && is_identifier_char(lx->text.p[lx->at]);
     lx->at += letter;
     return !letter;
 }
@@ -215,14 +215,15 @@ static bool scan_number(struct lexer *lx)
 static struct token lex_number(struct lexer *lx, size_t start)
 {
     lx->at = start;
-    const bool good = scan_number(lx);
-    const bool more = good && lx->at < lx->text.n && strchr("+-", lx->text.p[lx->at]) && lx->text.p[lx->at];
-    if (good && (!more || (scan_number(lx) && lx->text.p[lx->at - 1] == 'i')))
-        return token(lx, TK_NUMBER, start);
+    const bool is_valid = scan_number(lx);
+    const bool has_second_part = is_valid && lx->at < lx->text.n && strchr("+-", lx->text.p[lx->at]) &&
+                                 lx->text.p[lx->at];
+    if (is_valid && (!has_second_part || (scan_number(lx) && lx->text.p[lx->at - 1] == 'i')))
+        return make_token(lx, TK_NUMBER, start);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_t_quote(&b, kap_strn(lx->text.p + start, lx->at - start));
-    (void)snprintf(lx->bad, sizeof lx->bad, "bad number syntax: %s", kap_buf_str(&b).p);
-    return lex_error(lx, start, lx->bad);
+    (void)snprintf(lx->error_text, sizeof lx->error_text, "bad number syntax: %s", kap_buf_str(&b).p);
+    return lex_error(lx, start, lx->error_text);
 }
 
 static struct token lex_right(struct lexer *lx, size_t start, size_t n)
@@ -232,7 +233,7 @@ static struct token lex_right(struct lexer *lx, size_t start, size_t n)
         return lex_error(lx, start, "unclosed left paren");
     lx->in_action = false;
     lx->trim_next = n == 3;
-    return token(lx, TK_RIGHT, start);
+    return make_token(lx, TK_RIGHT, start);
 }
 
 static struct token lex_space(struct lexer *lx)
@@ -240,35 +241,35 @@ static struct token lex_space(struct lexer *lx)
     const size_t start = lx->at;
     while (lx->at < lx->text.n && is_space(lx->text.p[lx->at]))
         lx->at++;
-    if (starts(lx, "-}}"))
+    if (is_at(lx, "-}}"))
         return lex_right(lx, lx->at, 3);
-    return token(lx, TK_SPACE, start);
+    return make_token(lx, TK_SPACE, start);
 }
 
 static struct token lex_symbol(struct lexer *lx, size_t start, char c)
 {
     switch (c) {
-    case '|': return token(lx, TK_PIPE, start);
-    case '=': return token(lx, TK_ASSIGN, start);
-    case '(': lx->parens++; return token(lx, TK_OPEN, start);
-    case ')': lx->parens--; return token(lx, TK_CLOSE, start);
+    case '|': return make_token(lx, TK_PIPE, start);
+    case '=': return make_token(lx, TK_ASSIGN, start);
+    case '(': lx->parens++; return make_token(lx, TK_OPEN, start);
+    case ')': lx->parens--; return make_token(lx, TK_CLOSE, start);
     case ':':
         if (lx->at == lx->text.n || lx->text.p[lx->at] != '=')
             return lex_error(lx, start, "expected :=");
         lx->at++;
-        return token(lx, TK_DECLARE, start);
+        return make_token(lx, TK_DECLARE, start);
     default:
         if (c >= ' ' && c < 0x7f)
-            return token(lx, TK_CHAR, start);
+            return make_token(lx, TK_CHAR, start);
         lx->at = start;
-        return lex_bad(lx, start, "unrecognized character in action:");
+        return lex_bad_character(lx, start, "unrecognized character in action:");
     }
 }
 
 static struct token lex_action(struct lexer *lx)
 {
     const size_t start = lx->at;
-    if (starts(lx, "}}"))
+    if (is_at(lx, "}}"))
         return lex_right(lx, start, 2);
     if (lx->at == lx->text.n)
         return lex_error(lx, start, "unclosed action");
@@ -282,20 +283,20 @@ static struct token lex_action(struct lexer *lx)
     if (c == '$')
         return lex_word(lx, start, TK_VARIABLE);
     if (c == '.' && lx->at < lx->text.n && !(next >= '0' && next <= '9'))
-        return word_ends(lx) ? token(lx, TK_DOT, start) : lex_word(lx, start, TK_FIELD);
+        return is_at_word_end(lx) ? make_token(lx, TK_DOT, start) : lex_word(lx, start, TK_FIELD);
     if (c == '.' || c == '+' || c == '-' || (c >= '0' && c <= '9'))
         return lex_number(lx, start);
-    if (is_word(c))
+    if (is_identifier_char(c))
         return lex_word(lx, start, TK_WORD);
     return lex_symbol(lx, start, c);
 }
 
-struct token kap_template_token(struct lexer *lx)
+struct token kap_template_next_token(struct lexer *lx)
 {
     if (lx->in_action)
         return lex_action(lx);
     for (;;) {
-        if (!lx->trim_next && starts(lx, "{{")) {
+        if (!lx->trim_next && is_at(lx, "{{")) {
             const struct token left = lex_left(lx);
             if (left.kind != TK_TEXT)
                 return left;

@@ -40,12 +40,12 @@ struct lexer {
     size_t at;
     bool in_action, trim_next;
     int parens;
-    char bad[64]; /* text of a TK_ERROR that names what it found */
+    char error_text[64]; /* text of a TK_ERROR that names what it found */
 };
 
-struct token kap_template_token(struct lexer *lx); /* the next one */
+struct token kap_template_next_token(struct lexer *lx); /* the next one */
 
-static inline bool is_word(char c)
+static inline bool is_identifier_char(char c)
 {
     return c == '_' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c & 0x80);
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 /* One escape of a Go string after the backslash; *i moves behind it. */
-static bool unescape(struct kap_str s, size_t *i, struct kap_buf *b)
+static bool decode_escape(struct kap_str s, size_t *i, struct kap_buf *b)
 {
     static const char from[] = "abfnrtv\\'\"", to[] = "\a\b\f\n\r\t\v\\'\"";
     const char c = s.p[(*i)++];
@@ -53,7 +53,7 @@ static bool unquote(struct kap_str s, struct kap_buf *b)
             continue;
         }
         i++;
-        if (i == inner.n || !unescape(inner, &i, b))
+        if (i == inner.n || !decode_escape(inner, &i, b))
             return false;
     }
     return true;
@@ -68,7 +68,7 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] != '_')
             text[n++] = s.p[i];
-        else if (i == 0 || !is_word(s.p[i - 1]) || i + 1 == s.n || kap_hex_digit(s.p[i + 1]) < 0)
+        else if (i == 0 || !is_identifier_char(s.p[i - 1]) || i + 1 == s.n || kap_hex_digit(s.p[i + 1]) < 0)
             return false; /* only between digits */
     }
     text[n] = 0;
@@ -89,7 +89,7 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
     return true;
 }
 
-static const char *character(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
+static const char *convert_character(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     uint32_t rune;
@@ -101,7 +101,7 @@ static const char *character(struct token tok, struct kap_arena *arena, struct k
     return NULL;
 }
 
-static const char *string(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
+static const char *convert_string(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (!unquote(tok.text, &b))
@@ -110,7 +110,7 @@ static const char *string(struct token tok, struct kap_arena *arena, struct kap_
     return NULL;
 }
 
-static const char *number(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
+static const char *convert_number(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     struct kap_tvalue v = { .kind = KAP_T_INT };
     if (!parse_integer(tok.text, &v.i)) {
@@ -124,12 +124,12 @@ static const char *number(struct token tok, struct kap_arena *arena, struct kap_
     return NULL;
 }
 
-const char *kap_template_literal(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
+const char *kap_template_convert_literal(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     switch (tok.kind) {
     case TK_BOOL: *ret = (struct kap_tvalue){ .kind = KAP_T_BOOL, .b = tok.text.p[0] == 't' }; return NULL;
-    case TK_CHARACTER: return character(tok, arena, ret);
-    case TK_STRING: return string(tok, arena, ret);
-    default: return number(tok, arena, ret);
+    case TK_CHARACTER: return convert_character(tok, arena, ret);
+    case TK_STRING: return convert_string(tok, arena, ret);
+    default: return convert_number(tok, arena, ret);
     }
 }

@@ -49,16 +49,16 @@ KAP_T_METHOD(value_string)
 {
     struct kap_buf b = { 0 };
     kap_t_print(&b, &self, 1);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_METHOD(time_format)
 {
     if (a[0].kind != KAP_T_STRING)
-        return kap_t_fail(c, "expected string; found %s", kap_t_type(a[0]));
+        return kap_t_fail(c, "expected string; found %s", kap_t_type_name(a[0]));
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     kap_t_format_time(&b, self, a[0].s);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 KAP_T_METHOD(time_is_zero)
@@ -86,7 +86,7 @@ KAP_T_METHOD(time_add_date)
     struct kap_civil at = kap_t_split_time(self);
     for (int i = 0; i < 3; i++)
         if (kap_t_basic(a[i]) != KAP_T_BASIC_INT || a[i].i > 1000000 || a[i].i < -1000000)
-            return kap_t_fail(c, "expected integer; found %s", kap_t_type(a[i]));
+            return kap_t_fail(c, "expected integer; found %s", kap_t_type_name(a[i]));
     const int64_t months = at.month - 1 + a[1].i;
     at.year += a[0].i + floor_div(months, 12);
     at.month = (int)(months - floor_div(months, 12) * 12) + 1;
@@ -104,7 +104,7 @@ KAP_T_METHOD(time_go_string)
 {
     struct kap_buf b = { 0 };
     kap_t_printf(&b, KAP_STR("%#v"), &self, 1);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 /* Go takes a constant such as 28800e9 for a duration. */
@@ -112,7 +112,8 @@ static bool read_duration(struct kap_tcall *c, struct kap_tvalue v, int64_t *ret
 {
     const bool is_whole = v.kind == KAP_T_FLOAT && v.f > -9e18 && v.f < 9e18 && (double)(int64_t)v.f == v.f;
     *ret = is_whole ? (int64_t)v.f : v.i;
-    return is_whole || kap_t_basic(v) == KAP_T_BASIC_INT || kap_t_fail(c, "expected integer; found %s", kap_t_type(v));
+    return is_whole || kap_t_basic(v) == KAP_T_BASIC_INT ||
+           kap_t_fail(c, "expected integer; found %s", kap_t_type_name(v));
 }
 
 KAP_T_METHOD(time_add)
@@ -125,15 +126,15 @@ KAP_T_METHOD(time_add)
     return true;
 }
 
-static bool want_time(struct kap_tcall *c, struct kap_tvalue v)
+static bool require_time(struct kap_tcall *c, struct kap_tvalue v)
 {
     return v.kind == KAP_T_TIME ? true
-                                : kap_t_fail(c, "wrong type for value; expected time.Time; got %s", kap_t_type(v));
+                                : kap_t_fail(c, "wrong type for value; expected time.Time; got %s", kap_t_type_name(v));
 }
 
 KAP_T_METHOD(time_sub)
 {
-    if (!want_time(c, a[0]))
+    if (!require_time(c, a[0]))
         return false;
     *ret = kap_t_duration(kap_t_subtract_times(self.i, a[0].i));
     return true;
@@ -141,43 +142,43 @@ KAP_T_METHOD(time_sub)
 KAP_T_METHOD(time_before)
 {
     *ret = kap_t_bool(self.i < a[0].i);
-    return want_time(c, a[0]);
+    return require_time(c, a[0]);
 }
 KAP_T_METHOD(time_after)
 {
     *ret = kap_t_bool(self.i > a[0].i);
-    return want_time(c, a[0]);
+    return require_time(c, a[0]);
 }
 KAP_T_METHOD(time_equal)
 {
     *ret = kap_t_bool(self.i == a[0].i);
-    return want_time(c, a[0]);
+    return require_time(c, a[0]);
 }
 
-static bool truncated(struct kap_tcall *c, struct kap_tvalue self, struct kap_tvalue unit, bool round,
-                      struct kap_tvalue *ret)
+static bool truncate_or_round(struct kap_tcall *c, struct kap_tvalue self, struct kap_tvalue unit, bool is_rounding,
+                              struct kap_tvalue *ret)
 {
     if (!read_duration(c, unit, &unit.i))
         return false;
     *ret = self;
     if (self.kind == KAP_T_TIME && !kap_t_is_in_year_one(self.i))
-        ret->i = round ? kap_time_round(self.i, unit.i) : kap_time_truncate(self.i, unit.i);
+        ret->i = is_rounding ? kap_time_round(self.i, unit.i) : kap_time_truncate(self.i, unit.i);
     if (self.kind == KAP_T_TIME || unit.i <= 0)
         return true;
     const int64_t rest = self.i % unit.i;
     ret->i = (int64_t)((uint64_t)self.i - (uint64_t)rest);
     const uint64_t magnitude = rest < 0 ? 0 - (uint64_t)rest : (uint64_t)rest;
-    if (round && magnitude + magnitude >= (uint64_t)unit.i)
+    if (is_rounding && magnitude + magnitude >= (uint64_t)unit.i)
         ret->i = (int64_t)((uint64_t)ret->i + (rest < 0 ? 0 - (uint64_t)unit.i : (uint64_t)unit.i));
     return true;
 }
 KAP_T_METHOD(value_truncate)
 {
-    return truncated(c, self, a[0], false, ret);
+    return truncate_or_round(c, self, a[0], false, ret);
 }
 KAP_T_METHOD(value_round)
 {
-    return truncated(c, self, a[0], true, ret);
+    return truncate_or_round(c, self, a[0], true, ret);
 }
 
 static const struct kap_tmethod methods[] = {
@@ -230,7 +231,7 @@ const struct kap_tmethod *kap_tmethod_find(struct kap_tvalue of, struct kap_str 
     if (of.kind == KAP_T_STRUCT)
         return NULL; /* as most are that are asked for a field */
     for (size_t i = 0; i < KAP_COUNT(methods); i++)
-        if (methods[i].of == of.kind && kap_str_is(name, methods[i].name))
+        if (methods[i].receiver_kind == of.kind && kap_str_is(name, methods[i].name))
             return &methods[i];
     return NULL;
 }

@@ -7,28 +7,28 @@
 
 #define PAGE_SPACES " \t\n\f\r"
 
-static inline bool page_in(char c, const char *set)
+static inline bool page_is_one_of(char c, const char *set)
 {
     return c && strchr(set, c);
 }
 
 static inline size_t page_skip_space(struct kap_str s, size_t i)
 {
-    while (i < s.n && page_in(s.p[i], PAGE_SPACES))
+    while (i < s.n && page_is_one_of(s.p[i], PAGE_SPACES))
         i++;
     return i;
 }
 
 static inline struct kap_str page_trim_right(struct kap_str s)
 {
-    while (s.n && page_in(s.p[s.n - 1], PAGE_SPACES))
+    while (s.n && page_is_one_of(s.p[s.n - 1], PAGE_SPACES))
         s.n--;
     return s;
 }
 
 static inline size_t page_find_any(struct kap_str s, size_t from, const char *set)
 {
-    while (from < s.n && !page_in(s.p[from], set))
+    while (from < s.n && !page_is_one_of(s.p[from], set))
         from++;
     return from;
 }
@@ -41,18 +41,18 @@ static inline size_t page_find(struct kap_str s, size_t from, const char *text)
 }
 
 /* U+2028 or U+2029, which end lines in JavaScript, at i. */
-static inline bool page_line_separator(struct kap_str s, size_t i)
+static inline bool page_is_line_separator(struct kap_str s, size_t i)
 {
     return s.n - i >= 3 && memcmp(s.p + i, "\xe2\x80", 2) == 0 && ((unsigned char)s.p[i + 2] & 0xfe) == 0xa8;
 }
 
-static inline size_t page_mistake(struct kap_page *c, const char *what, size_t at)
+static inline size_t page_fail(struct kap_page *c, const char *message, size_t at)
 {
-    c->mistake = what;
+    c->error = message;
     return at;
 }
 
-static inline size_t page_in_url(struct kap_page *c, struct kap_str s)
+static inline size_t page_scan_url(struct kap_page *c, struct kap_str s)
 {
     if (page_find_any(s, 0, "#?") < s.n)
         c->url = URL_QUERY;
@@ -62,10 +62,10 @@ static inline size_t page_in_url(struct kap_page *c, struct kap_str s)
 }
 
 /* Each takes literal text in a context, changes the context, and returns the bytes consumed. */
-size_t page_in_js(struct kap_page *c, struct kap_str s);        /* context_js.c */
-size_t page_in_js_quoted(struct kap_page *c, struct kap_str s); /* strings and regular expressions */
-size_t page_in_css(struct kap_page *c, struct kap_str s);       /* context_css.c */
-size_t page_in_css_string(struct kap_page *c, struct kap_str s);
+size_t page_scan_js(struct kap_page *c, struct kap_str s);        /* context_js.c */
+size_t page_scan_js_quoted(struct kap_page *c, struct kap_str s); /* strings and regular expressions */
+size_t page_scan_css(struct kap_page *c, struct kap_str s);       /* context_css.c */
+size_t page_scan_css_string(struct kap_page *c, struct kap_str s);
 /* Types of scripts that hold JavaScript or JSON; other scripts are data or templates of their own. */
 bool page_is_js_type(struct kap_str type);
 

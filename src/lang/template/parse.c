@@ -3,15 +3,15 @@
 
 #include "base/mem.h"
 
-static enum kap_status text_or_action(struct tp *ps, struct kap_tnode **ret);
+static enum kap_status parse_text_or_action(struct template_parser *ps, struct kap_tnode **ret);
 
 /* Nodes up to {{end}} or {{else}}, which is *stop. */
-static enum kap_status item_list(struct tp *ps, struct kap_tnode **list, struct kap_tnode **stop)
+static enum kap_status parse_list(struct template_parser *ps, struct kap_tnode **list, struct kap_tnode **stop)
 {
-    *list = tp_node(ps, KAP_N_LIST, tp_peek_nonspace(ps).pos);
+    *list = tp_new_node(ps, KAP_N_LIST, tp_peek_nonspace(ps).pos);
     while (tp_peek_nonspace(ps).kind != TK_EOF) {
         struct kap_tnode *n = NULL;
-        KAP_TRY(text_or_action(ps, &n));
+        KAP_TRY(parse_text_or_action(ps, &n));
         if (n->kind == KAP_N_END || n->kind == KAP_N_ELSE) {
             *stop = n;
             return KAP_OK;
@@ -21,44 +21,44 @@ static enum kap_status item_list(struct tp *ps, struct kap_tnode **list, struct 
     return tp_fail(ps, "unexpected EOF");
 }
 
-static enum kap_status control(struct tp *ps, enum kap_tnode_kind kind, const char *context, size_t pos,
-                               struct kap_tnode **ret)
+static enum kap_status parse_control(struct template_parser *ps, enum kap_tnode_kind kind, const char *context,
+                                     size_t pos, struct kap_tnode **ret)
 {
     if (++ps->depth > KAP_T_MAX_DEPTH)
         return tp_fail(ps, "nested deeper than %d levels", KAP_T_MAX_DEPTH);
-    const size_t vars = ps->nvars;
-    struct kap_tnode *n = tp_node(ps, kind, pos);
+    const size_t outer_nvars = ps->nvars;
+    struct kap_tnode *n = tp_new_node(ps, kind, pos);
     struct kap_tnode *stop = NULL;
-    KAP_TRY(tp_pipeline(ps, context, TK_RIGHT, &n->pipe));
+    KAP_TRY(tp_parse_pipeline(ps, context, TK_RIGHT, &n->pipe));
     ps->loops += kind == KAP_N_RANGE;
-    KAP_TRY(item_list(ps, &n->body, &stop));
+    KAP_TRY(parse_list(ps, &n->body, &stop));
     ps->loops -= kind == KAP_N_RANGE;
     if (stop->kind == KAP_N_ELSE && stop->pipe == NULL && kap_str_is(stop->text, context)) {
         /* {{else if}} or {{else with}}: an action of its own that shares the {{end}} */
         struct kap_tnode *inner = NULL;
-        n->otherwise = tp_node(ps, KAP_N_LIST, stop->pos);
-        KAP_TRY(control(ps, kind, context, stop->pos, &inner));
+        n->otherwise = tp_new_node(ps, KAP_N_LIST, stop->pos);
+        KAP_TRY(parse_control(ps, kind, context, stop->pos, &inner));
         tp_add_item(ps, n->otherwise, inner);
     } else if (stop->kind == KAP_N_ELSE) {
-        KAP_TRY(item_list(ps, &n->otherwise, &stop));
+        KAP_TRY(parse_list(ps, &n->otherwise, &stop));
         if (stop->kind != KAP_N_END)
             return tp_fail(ps, "expected end; found {{else}}");
     }
-    ps->nvars = vars;
+    ps->nvars = outer_nvars;
     ps->depth--;
     *ret = n;
     return KAP_OK;
 }
 
-static enum kap_status expect_right(struct tp *ps, const char *context)
+static enum kap_status expect_right(struct template_parser *ps, const char *context)
 {
     const struct token tok = tp_next_nonspace(ps);
     return tok.kind == TK_RIGHT ? KAP_OK : tp_unexpected(ps, tok, context);
 }
 
-static enum kap_status else_control(struct tp *ps, size_t pos, struct kap_tnode **ret)
+static enum kap_status parse_else(struct template_parser *ps, size_t pos, struct kap_tnode **ret)
 {
-    struct kap_tnode *n = tp_node(ps, KAP_N_ELSE, pos);
+    struct kap_tnode *n = tp_new_node(ps, KAP_N_ELSE, pos);
     *ret = n;
     const struct token tok = tp_peek_nonspace(ps);
     if (tok.kind == TK_KEYWORD && (kap_str_is(tok.text, "if") || kap_str_is(tok.text, "with"))) {
@@ -68,25 +68,25 @@ static enum kap_status else_control(struct tp *ps, size_t pos, struct kap_tnode 
     return expect_right(ps, "else");
 }
 
-static enum kap_status template_name(struct tp *ps, const char *context, struct kap_str *ret)
+static enum kap_status parse_template_name(struct template_parser *ps, const char *context, struct kap_str *ret)
 {
     const struct token tok = tp_next_nonspace(ps);
     struct kap_tnode *n = NULL;
     if (tok.kind != TK_STRING)
         return tp_unexpected(ps, tok, context);
-    KAP_TRY(tp_literal(ps, tok, &n));
+    KAP_TRY(tp_parse_literal(ps, tok, &n));
     *ret = n->value.s;
     return KAP_OK;
 }
 
-static enum kap_status template_call(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_template_call(struct template_parser *ps, struct kap_tnode **ret)
 {
-    struct kap_tnode *n = tp_node(ps, KAP_N_TEMPLATE, tp_peek_nonspace(ps).pos);
-    KAP_TRY(template_name(ps, "template clause", &n->text));
+    struct kap_tnode *n = tp_new_node(ps, KAP_N_TEMPLATE, tp_peek_nonspace(ps).pos);
+    KAP_TRY(parse_template_name(ps, "template clause", &n->text));
     if (tp_peek_nonspace(ps).kind == TK_RIGHT)
         tp_next_nonspace(ps);
     else
-        KAP_TRY(tp_pipeline(ps, "template clause", TK_RIGHT, &n->pipe));
+        KAP_TRY(tp_parse_pipeline(ps, "template clause", TK_RIGHT, &n->pipe));
     *ret = n;
     return KAP_OK;
 }
@@ -100,7 +100,7 @@ static bool is_blank(const struct kap_tnode *body)
 }
 
 /* Of two definitions one must be blank, which the other replaces. */
-static enum kap_status add_definition(struct tp *ps, struct kap_str name, struct kap_tdefine *d)
+static enum kap_status add_definition(struct template_parser *ps, struct kap_str name, struct kap_tdefine *d)
 {
     d->name = name;
     for (struct kap_tdefine *old = ps->t->defines; old; old = old->next) {
@@ -120,7 +120,7 @@ static enum kap_status add_definition(struct tp *ps, struct kap_str name, struct
 }
 
 /* The body of {{define}} or {{block}}, with variables of its own. */
-static enum kap_status definition(struct tp *ps, struct kap_str name, const char *context)
+static enum kap_status parse_definition(struct template_parser *ps, struct kap_str name, const char *context)
 {
     struct kap_str saved[KAP_COUNT(ps->vars)];
     const size_t nsaved = ps->nvars;
@@ -131,8 +131,8 @@ static enum kap_status definition(struct tp *ps, struct kap_str name, const char
         return tp_fail(ps, "nested deeper than %d levels", KAP_T_MAX_DEPTH);
     struct kap_tdefine *d = KAP_ARENA_NEW(ps->t->arena, struct kap_tdefine);
     struct kap_tnode *stop = NULL;
-    const size_t start = ps->line_pos;
-    KAP_TRY(item_list(ps, &d->body, &stop));
+    const size_t start = ps->token_pos;
+    KAP_TRY(parse_list(ps, &d->body, &stop));
     if (stop->kind != KAP_N_END)
         return tp_fail(ps, "unexpected {{else}} in %s", context);
     d->source = kap_strn(ps->t->text.p + start, stop->pos - start);
@@ -143,98 +143,98 @@ static enum kap_status definition(struct tp *ps, struct kap_str name, const char
     return KAP_OK;
 }
 
-static enum kap_status block(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_block(struct template_parser *ps, struct kap_tnode **ret)
 {
-    struct kap_tnode *n = tp_node(ps, KAP_N_TEMPLATE, tp_peek_nonspace(ps).pos);
-    KAP_TRY(template_name(ps, "block clause", &n->text));
-    KAP_TRY(tp_pipeline(ps, "block clause", TK_RIGHT, &n->pipe));
-    KAP_TRY(definition(ps, n->text, "block clause"));
+    struct kap_tnode *n = tp_new_node(ps, KAP_N_TEMPLATE, tp_peek_nonspace(ps).pos);
+    KAP_TRY(parse_template_name(ps, "block clause", &n->text));
+    KAP_TRY(tp_parse_pipeline(ps, "block clause", TK_RIGHT, &n->pipe));
+    KAP_TRY(parse_definition(ps, n->text, "block clause"));
     *ret = n;
     return KAP_OK;
 }
 
-static enum kap_status keyword_action(struct tp *ps, struct token tok, struct kap_tnode **ret)
+static enum kap_status parse_keyword_action(struct template_parser *ps, struct token tok, struct kap_tnode **ret)
 {
     const struct kap_str word = tok.text;
     if (kap_str_is(word, "if"))
-        return control(ps, KAP_N_IF, "if", tok.pos, ret);
+        return parse_control(ps, KAP_N_IF, "if", tok.pos, ret);
     if (kap_str_is(word, "with"))
-        return control(ps, KAP_N_WITH, "with", tok.pos, ret);
+        return parse_control(ps, KAP_N_WITH, "with", tok.pos, ret);
     if (kap_str_is(word, "range"))
-        return control(ps, KAP_N_RANGE, "range", tok.pos, ret);
+        return parse_control(ps, KAP_N_RANGE, "range", tok.pos, ret);
     if (kap_str_is(word, "template"))
-        return template_call(ps, ret);
+        return parse_template_call(ps, ret);
     if (kap_str_is(word, "block"))
-        return block(ps, ret);
+        return parse_block(ps, ret);
     if (kap_str_is(word, "else"))
-        return else_control(ps, tok.pos, ret);
+        return parse_else(ps, tok.pos, ret);
     if (kap_str_is(word, "break") || kap_str_is(word, "continue")) {
-        *ret = tp_node(ps, word.p[0] == 'b' ? KAP_N_BREAK : KAP_N_CONTINUE, tok.pos);
+        *ret = tp_new_node(ps, word.p[0] == 'b' ? KAP_N_BREAK : KAP_N_CONTINUE, tok.pos);
         KAP_TRY(expect_right(ps, word.p[0] == 'b' ? "{{break}}" : "{{continue}}"));
         return ps->loops ? KAP_OK : tp_fail(ps, "{{%.*s}} outside {{range}}", KAP_STR_ARG(word));
     }
-    *ret = tp_node(ps, KAP_N_END, tok.pos);
+    *ret = tp_new_node(ps, KAP_N_END, tok.pos);
     return expect_right(ps, "end");
 }
 
-static enum kap_status action(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_action(struct template_parser *ps, struct kap_tnode **ret)
 {
     const struct token first = tp_next_nonspace(ps);
     if (first.kind == TK_KEYWORD && !kap_str_is(first.text, "define")) /* that is at the top alone */
-        return keyword_action(ps, first, ret);
-    tp_give_back(ps, first);
-    *ret = tp_node(ps, KAP_N_ACTION, first.pos);
-    return tp_pipeline(ps, "command", TK_RIGHT, &(*ret)->pipe);
+        return parse_keyword_action(ps, first, ret);
+    tp_push_back(ps, first);
+    *ret = tp_new_node(ps, KAP_N_ACTION, first.pos);
+    return tp_parse_pipeline(ps, "command", TK_RIGHT, &(*ret)->pipe);
 }
 
-static enum kap_status text_or_action(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_text_or_action(struct template_parser *ps, struct kap_tnode **ret)
 {
     const struct token tok = tp_next_nonspace(ps);
     if (tok.kind == TK_TEXT) {
-        *ret = tp_node(ps, KAP_N_TEXT, tok.pos);
+        *ret = tp_new_node(ps, KAP_N_TEXT, tok.pos);
         (*ret)->text = tok.text;
         (*ret)->value = kap_t_str(tok.text);
         return KAP_OK;
     }
     if (tok.kind != TK_LEFT)
         return tp_unexpected(ps, tok, "input");
-    ps->action = tok.pos;
-    KAP_TRY(action(ps, ret));
-    ps->action = TP_NO_ACTION;
+    ps->action_pos = tok.pos;
+    KAP_TRY(parse_action(ps, ret));
+    ps->action_pos = TP_NO_ACTION;
     return KAP_OK;
 }
 
 /* {{define "name"}} after the "{{"; false: something else, given back. */
-static enum kap_status try_define(struct tp *ps, struct token left, bool *found)
+static enum kap_status try_parse_define(struct template_parser *ps, struct token left, bool *found)
 {
     const struct token tok = tp_next_nonspace(ps);
     *found = tok.kind == TK_KEYWORD && kap_str_is(tok.text, "define");
     if (!*found) {
-        tp_give_back(ps, tok);
-        tp_give_back(ps, left);
+        tp_push_back(ps, tok);
+        tp_push_back(ps, left);
         return KAP_OK;
     }
     struct kap_str name;
-    KAP_TRY(template_name(ps, "define clause", &name));
+    KAP_TRY(parse_template_name(ps, "define clause", &name));
     KAP_TRY(expect_right(ps, "define clause"));
-    return definition(ps, name, "define clause");
+    return parse_definition(ps, name, "define clause");
 }
 
 enum kap_status kap_template_parse(struct kap_template *t, struct kap_error *err)
 {
-    struct tp ps = {
-        .t = t, .err = err, .lexer.text = t->text, .vars = { KAP_STR("$") }, .nvars = 1, .action = TP_NO_ACTION
+    struct template_parser ps = {
+        .t = t, .err = err, .lexer.text = t->text, .vars = { KAP_STR("$") }, .nvars = 1, .action_pos = TP_NO_ACTION
     };
-    t->root = tp_node(&ps, KAP_N_LIST, 0);
+    t->root = tp_new_node(&ps, KAP_N_LIST, 0);
     while (tp_peek(&ps).kind != TK_EOF) {
         if (tp_peek(&ps).kind == TK_LEFT) {
             bool found;
-            KAP_TRY(try_define(&ps, tp_next(&ps), &found));
+            KAP_TRY(try_parse_define(&ps, tp_next(&ps), &found));
             if (found)
                 continue;
         }
         struct kap_tnode *n = NULL;
-        KAP_TRY(text_or_action(&ps, &n));
+        KAP_TRY(parse_text_or_action(&ps, &n));
         if (n->kind == KAP_N_END || n->kind == KAP_N_ELSE)
             return tp_fail(&ps, "unexpected {{%s}}", n->kind == KAP_N_END ? "end" : "else");
         tp_add_item(&ps, t->root, n);

@@ -5,30 +5,30 @@
 
 /* --- tokens --- */
 
-struct token tp_next(struct tp *ps)
+struct token tp_next(struct template_parser *ps)
 {
-    if (ps->nback > 0) {
-        ps->line_pos = ps->back[--ps->nback].pos;
-        return ps->back[ps->nback];
+    if (ps->npushed_back > 0) {
+        ps->token_pos = ps->pushed_back[--ps->npushed_back].pos;
+        return ps->pushed_back[ps->npushed_back];
     }
-    const struct token tok = kap_template_token(&ps->lexer);
-    ps->read_pos = ps->line_pos = tok.pos;
+    const struct token tok = kap_template_next_token(&ps->lexer);
+    ps->read_pos = ps->token_pos = tok.pos;
     return tok;
 }
 
-void tp_give_back(struct tp *ps, struct token tok)
+void tp_push_back(struct template_parser *ps, struct token tok)
 {
-    ps->back[ps->nback++] = tok;
+    ps->pushed_back[ps->npushed_back++] = tok;
 }
 
-struct token tp_peek(struct tp *ps)
+struct token tp_peek(struct template_parser *ps)
 {
     const struct token tok = tp_next(ps);
-    tp_give_back(ps, tok);
+    tp_push_back(ps, tok);
     return tok;
 }
 
-struct token tp_next_nonspace(struct tp *ps)
+struct token tp_next_nonspace(struct template_parser *ps)
 {
     struct token tok = tp_next(ps);
     while (tok.kind == TK_SPACE)
@@ -36,10 +36,10 @@ struct token tp_next_nonspace(struct tp *ps)
     return tok;
 }
 
-struct token tp_peek_nonspace(struct tp *ps)
+struct token tp_peek_nonspace(struct template_parser *ps)
 {
     const struct token tok = tp_next_nonspace(ps);
-    tp_give_back(ps, tok);
+    tp_push_back(ps, tok);
     return tok;
 }
 
@@ -61,32 +61,32 @@ size_t kap_template_column(const struct kap_template *t, size_t pos)
     return column;
 }
 
-enum kap_status tp_fail(struct tp *ps, const char *fmt, ...)
+enum kap_status tp_fail(struct template_parser *ps, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
     va_start(ap, fmt);
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
-    ps->t->mistake = ps->line_pos;
+    ps->t->error_pos = ps->token_pos;
     kap_fail(ps->err, KAP_EINVAL, "template: %s:%zu: %s", ps->t->name, kap_template_line(ps->t, ps->read_pos),
              kap_buf_str(&b).p);
     return KAP_EINVAL;
 }
 
-static enum kap_status lexer_error(struct tp *ps, struct token tok)
+static enum kap_status report_lexer_error(struct template_parser *ps, struct token tok)
 {
-    const size_t line = ps->action == TP_NO_ACTION ? 0 : kap_template_line(ps->t, ps->action);
+    const size_t line = ps->action_pos == TP_NO_ACTION ? 0 : kap_template_line(ps->t, ps->action_pos);
     if (line == 0 || line == kap_template_line(ps->t, tok.pos))
         return tp_fail(ps, "%.*s", KAP_STR_ARG(tok.text));
     return tp_fail(ps, "%.*s%s started at %s:%zu", KAP_STR_ARG(tok.text),
                    kap_str_has_suffix(tok.text, KAP_STR(" action")) ? "" : " in action", ps->t->name, line);
 }
 
-enum kap_status tp_unexpected(struct tp *ps, struct token tok, const char *context)
+enum kap_status tp_unexpected(struct template_parser *ps, struct token tok, const char *context)
 {
     if (tok.kind == TK_ERROR)
-        return lexer_error(ps, tok);
+        return report_lexer_error(ps, tok);
     if (tok.kind == TK_EOF)
         return tp_fail(ps, "unexpected EOF in %s", context);
     if (tok.kind == TK_KEYWORD || tok.kind == TK_NIL || tok.kind == TK_DOT)
@@ -99,7 +99,7 @@ enum kap_status tp_unexpected(struct tp *ps, struct token tok, const char *conte
 
 /* --- nodes --- */
 
-struct kap_tnode *tp_node(struct tp *ps, enum kap_tnode_kind kind, size_t pos)
+struct kap_tnode *tp_new_node(struct template_parser *ps, enum kap_tnode_kind kind, size_t pos)
 {
     struct kap_tnode *n = KAP_ARENA_NEW(ps->t->arena, struct kap_tnode);
     n->kind = kind;
@@ -107,8 +107,8 @@ struct kap_tnode *tp_node(struct tp *ps, enum kap_tnode_kind kind, size_t pos)
     return n;
 }
 
-void tp_add_item(struct tp *ps, struct kap_tnode *n, struct kap_tnode *item)
+void tp_add_item(struct template_parser *ps, struct kap_tnode *n, struct kap_tnode *item)
 {
-    n->items = KAP_ARENA_ROOM(ps->t->arena, n->items, n->nitems);
+    n->items = KAP_ARENA_GROW(ps->t->arena, n->items, n->nitems);
     n->items[n->nitems++] = item;
 }

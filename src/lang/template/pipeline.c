@@ -3,22 +3,22 @@
 
 #include "base/mem.h"
 
-static void add_path(struct tp *ps, struct kap_tnode *n, struct kap_str field)
+static void add_path(struct template_parser *ps, struct kap_tnode *n, struct kap_str field)
 {
-    n->path = KAP_ARENA_ROOM(ps->t->arena, n->path, n->npath);
+    n->path = KAP_ARENA_GROW(ps->t->arena, n->path, n->npath);
     n->path[n->npath++] = kap_strn(field.p + 1, field.n - 1);
 }
 
-enum kap_status tp_literal(struct tp *ps, struct token tok, struct kap_tnode **ret)
+enum kap_status tp_parse_literal(struct template_parser *ps, struct token tok, struct kap_tnode **ret)
 {
-    struct kap_tnode *n = tp_node(ps, KAP_N_CONSTANT, tok.pos);
+    struct kap_tnode *n = tp_new_node(ps, KAP_N_CONSTANT, tok.pos);
     n->text = tok.text;
-    const char *mistake = kap_template_literal(tok, ps->t->arena, &n->value);
+    const char *error = kap_template_convert_literal(tok, ps->t->arena, &n->value);
     *ret = n;
-    return mistake ? tp_fail(ps, "%s", mistake) : KAP_OK;
+    return error ? tp_fail(ps, "%s", error) : KAP_OK;
 }
 
-static bool var_known(const struct tp *ps, struct kap_str name)
+static bool is_declared(const struct template_parser *ps, struct kap_str name)
 {
     for (size_t i = ps->nvars; i-- > 0;)
         if (kap_str_eq(ps->vars[i], name))
@@ -26,7 +26,7 @@ static bool var_known(const struct tp *ps, struct kap_str name)
     return false;
 }
 
-static enum kap_status declare(struct tp *ps, struct kap_str name)
+static enum kap_status declare_variable(struct template_parser *ps, struct kap_str name)
 {
     if (ps->nvars == KAP_COUNT(ps->vars))
         return tp_fail(ps, "more than %zu variables", KAP_COUNT(ps->vars));
@@ -34,62 +34,62 @@ static enum kap_status declare(struct tp *ps, struct kap_str name)
     return KAP_OK;
 }
 
-static enum kap_status parenthesized(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_parenthesized(struct template_parser *ps, struct kap_tnode **ret)
 {
     if (++ps->depth > KAP_T_MAX_DEPTH)
         return tp_fail(ps, "nested deeper than %d levels", KAP_T_MAX_DEPTH);
-    KAP_TRY(tp_pipeline(ps, "parenthesized pipeline", TK_CLOSE, ret));
+    KAP_TRY(tp_parse_pipeline(ps, "parenthesized pipeline", TK_CLOSE, ret));
     ps->depth--;
     return KAP_OK;
 }
 
 /* *ret NULL: no operand here. */
-static enum kap_status term(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_term(struct template_parser *ps, struct kap_tnode **ret)
 {
     const struct token tok = tp_next_nonspace(ps);
     *ret = NULL;
     switch (tok.kind) {
     case TK_WORD:
-        *ret = tp_node(ps, KAP_N_FUNCTION, tok.pos);
+        *ret = tp_new_node(ps, KAP_N_FUNCTION, tok.pos);
         (*ret)->text = tok.text;
         (*ret)->fn = kap_tfn_find(tok.text, ps->t->flags);
         return (*ret)->fn ? KAP_OK : tp_fail(ps, "function \"%.*s\" not defined", KAP_STR_ARG(tok.text));
-    case TK_DOT: *ret = tp_node(ps, KAP_N_DOT, tok.pos); return KAP_OK;
-    case TK_NIL: *ret = tp_node(ps, KAP_N_NIL, tok.pos); return KAP_OK;
+    case TK_DOT: *ret = tp_new_node(ps, KAP_N_DOT, tok.pos); return KAP_OK;
+    case TK_NIL: *ret = tp_new_node(ps, KAP_N_NIL, tok.pos); return KAP_OK;
     case TK_VARIABLE:
-        if (!var_known(ps, tok.text))
+        if (!is_declared(ps, tok.text))
             return tp_fail(ps, "undefined variable \"%.*s\"", KAP_STR_ARG(tok.text));
-        *ret = tp_node(ps, KAP_N_VARIABLE, tok.pos);
+        *ret = tp_new_node(ps, KAP_N_VARIABLE, tok.pos);
         (*ret)->text = tok.text;
         return KAP_OK;
     case TK_FIELD:
-        *ret = tp_node(ps, KAP_N_FIELD, tok.pos);
+        *ret = tp_new_node(ps, KAP_N_FIELD, tok.pos);
         add_path(ps, *ret, tok.text);
         return KAP_OK;
     case TK_BOOL:
     case TK_CHARACTER:
     case TK_NUMBER:
-    case TK_STRING: return tp_literal(ps, tok, ret);
-    case TK_OPEN: return parenthesized(ps, ret);
-    default: tp_give_back(ps, tok); return KAP_OK;
+    case TK_STRING: return tp_parse_literal(ps, tok, ret);
+    case TK_OPEN: return parse_parenthesized(ps, ret);
+    default: tp_push_back(ps, tok); return KAP_OK;
     }
 }
 
-static enum kap_status operand(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_operand(struct template_parser *ps, struct kap_tnode **ret)
 {
-    KAP_TRY(term(ps, ret));
+    KAP_TRY(parse_term(ps, ret));
     struct kap_tnode *n = *ret;
     if (!n || tp_peek(ps).kind != TK_FIELD)
         return KAP_OK;
     if (n->kind == KAP_N_CONSTANT || n->kind == KAP_N_NIL || n->kind == KAP_N_DOT) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         KAP_AUTO_BUF struct kap_buf quoted = { 0 };
-        kap_tnode_text(&text, n);
+        kap_tnode_print(&text, n);
         kap_t_quote(&quoted, kap_buf_str(&text));
         return tp_fail(ps, "unexpected . after term %s", kap_buf_str(&quoted).p);
     }
     if (n->kind != KAP_N_FIELD && n->kind != KAP_N_VARIABLE) {
-        *ret = tp_node(ps, KAP_N_CHAIN, n->pos);
+        *ret = tp_new_node(ps, KAP_N_CHAIN, n->pos);
         (*ret)->pipe = n;
     }
     (*ret)->pos = tp_peek(ps).pos; /* where Go's messages place it */
@@ -98,14 +98,14 @@ static enum kap_status operand(struct tp *ps, struct kap_tnode **ret)
     return KAP_OK;
 }
 
-static enum kap_status command(struct tp *ps, struct kap_tnode **ret)
+static enum kap_status parse_command(struct template_parser *ps, struct kap_tnode **ret)
 {
-    struct kap_tnode *cmd = tp_node(ps, KAP_N_COMMAND, tp_peek_nonspace(ps).pos);
+    struct kap_tnode *cmd = tp_new_node(ps, KAP_N_COMMAND, tp_peek_nonspace(ps).pos);
     struct token tok;
     do {
         struct kap_tnode *arg = NULL;
         tp_peek_nonspace(ps);
-        KAP_TRY(operand(ps, &arg));
+        KAP_TRY(parse_operand(ps, &arg));
         if (arg)
             tp_add_item(ps, cmd, arg);
         if (cmd->nitems > KAP_T_MAX_ARGS)
@@ -113,7 +113,7 @@ static enum kap_status command(struct tp *ps, struct kap_tnode **ret)
         tok = tp_next(ps);
     } while (tok.kind == TK_SPACE);
     if (tok.kind == TK_RIGHT || tok.kind == TK_CLOSE)
-        tp_give_back(ps, tok);
+        tp_push_back(ps, tok);
     else if (tok.kind != TK_PIPE)
         return tp_unexpected(ps, tok, "operand");
     if (cmd->nitems == 0)
@@ -123,28 +123,29 @@ static enum kap_status command(struct tp *ps, struct kap_tnode **ret)
 }
 
 /* "$x :=", "$x =", and "$k, $v :=" in a range. */
-static enum kap_status declarations(struct tp *ps, const char *context, struct kap_tnode *pipe)
+static enum kap_status parse_declarations(struct template_parser *ps, const char *context, struct kap_tnode *pipe)
 {
     while (tp_peek_nonspace(ps).kind == TK_VARIABLE) {
         const struct token var = tp_next_nonspace(ps);
         const struct token after = tp_peek(ps);
-        const struct token solid = tp_next_nonspace(ps);
-        const bool comma = solid.kind == TK_CHAR && kap_str_is(solid.text, ",");
-        if (solid.kind != TK_DECLARE && solid.kind != TK_ASSIGN && !comma) {
-            tp_give_back(ps, solid);
+        const struct token next_nonspace = tp_next_nonspace(ps);
+        const bool comma = next_nonspace.kind == TK_CHAR && kap_str_is(next_nonspace.text, ",");
+        if (next_nonspace.kind != TK_DECLARE && next_nonspace.kind != TK_ASSIGN && !comma) {
+            tp_push_back(ps, next_nonspace);
             if (after.kind == TK_SPACE)
-                tp_give_back(ps, after);
-            tp_give_back(ps, var);
+                tp_push_back(ps, after);
+            tp_push_back(ps, var);
             return KAP_OK;
         }
-        pipe->assign = solid.kind == TK_ASSIGN;
-        if (pipe->assign && !var_known(ps, var.text) && !ps->t->doubt) {
-            ps->t->doubt = kap_arena_printf(ps->t->arena, "template: %s:%zu: undefined variable \"%.*s\"", ps->t->name,
-                                            kap_template_line(ps->t, var.pos), KAP_STR_ARG(var.text));
-            ps->t->mistake = var.pos;
+        pipe->is_assignment = next_nonspace.kind == TK_ASSIGN;
+        if (pipe->is_assignment && !is_declared(ps, var.text) && !ps->t->possible_error) {
+            ps->t->possible_error = kap_arena_printf(ps->t->arena, "template: %s:%zu: undefined variable \"%.*s\"",
+                                                     ps->t->name, kap_template_line(ps->t, var.pos),
+                                                     KAP_STR_ARG(var.text));
+            ps->t->error_pos = var.pos;
         }
         pipe->decl[pipe->ndecl++] = var.text;
-        KAP_TRY(declare(ps, var.text));
+        KAP_TRY(declare_variable(ps, var.text));
         if (!comma)
             return KAP_OK;
         if (strcmp(context, "range") != 0 || pipe->ndecl == 2)
@@ -156,7 +157,7 @@ static enum kap_status declarations(struct tp *ps, const char *context, struct k
     return KAP_OK;
 }
 
-static enum kap_status check_pipeline(struct tp *ps, const struct kap_tnode *pipe, const char *context)
+static enum kap_status check_pipeline(struct template_parser *ps, const struct kap_tnode *pipe, const char *context)
 {
     if (pipe->nitems == 0)
         return tp_fail(ps, "missing value for %s", context);
@@ -168,10 +169,11 @@ static enum kap_status check_pipeline(struct tp *ps, const struct kap_tnode *pip
     return KAP_OK;
 }
 
-enum kap_status tp_pipeline(struct tp *ps, const char *context, enum token_kind end, struct kap_tnode **ret)
+enum kap_status tp_parse_pipeline(struct template_parser *ps, const char *context, enum token_kind end,
+                                  struct kap_tnode **ret)
 {
-    struct kap_tnode *pipe = tp_node(ps, KAP_N_PIPE, tp_peek_nonspace(ps).pos);
-    KAP_TRY(declarations(ps, context, pipe));
+    struct kap_tnode *pipe = tp_new_node(ps, KAP_N_PIPE, tp_peek_nonspace(ps).pos);
+    KAP_TRY(parse_declarations(ps, context, pipe));
     for (;;) {
         const struct token tok = tp_next_nonspace(ps);
         if (tok.kind == end) {
@@ -190,8 +192,8 @@ enum kap_status tp_pipeline(struct tp *ps, const char *context, enum token_kind 
         case TK_VARIABLE:
         case TK_OPEN: {
             struct kap_tnode *cmd = NULL;
-            tp_give_back(ps, tok);
-            KAP_TRY(command(ps, &cmd));
+            tp_push_back(ps, tok);
+            KAP_TRY(parse_command(ps, &cmd));
             tp_add_item(ps, pipe, cmd);
             break;
         }

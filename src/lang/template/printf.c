@@ -3,16 +3,16 @@
 
 #include <ctype.h>
 
-static const struct fmt_spec plain = { .verb = "v", .verb_n = 1 };
+static const struct fmt_spec default_spec = { .verb = "v", .verb_n = 1 };
 
 struct printer {
-    bool strict;
+    bool is_strict;
     struct kap_buf *out;
     struct kap_str format;
     size_t i; /* in the format */
     const struct kap_tvalue *args;
-    size_t nargs, arg;
-    bool reordered, good_index;
+    size_t nargs, next_arg;
+    bool has_arg_index, is_index_valid;
 };
 
 /* False: none, or one that is too large. */
@@ -34,16 +34,16 @@ static bool read_index(struct printer *p)
 {
     if (p->i >= p->format.n || p->format.p[p->i] != '[')
         return false;
-    p->reordered = true;
+    p->has_arg_index = true;
     const char *close = memchr(p->format.p + p->i, ']', p->format.n - p->i);
     const size_t digits = ++p->i;
     int n = 0;
     const bool number = close && read_number(p, &n) && p->format.p + p->i == close;
     p->i = close ? (size_t)(close - p->format.p) + 1 : digits;
     if (number && n >= 1 && (size_t)n <= p->nargs)
-        p->arg = (size_t)n - 1;
+        p->next_arg = (size_t)n - 1;
     else
-        p->good_index = false;
+        p->is_index_valid = false;
     return number;
 }
 
@@ -65,44 +65,44 @@ static void read_flags(struct printer *p, struct fmt_spec *sp)
 }
 
 /* The argument for a "*"; `least`: how small it may be. */
-static bool take_count(struct printer *p, int *ret, int least, const char *bad)
+static bool read_star_argument(struct printer *p, int *ret, int min, const char *error_text)
 {
     p->i++;
-    const struct kap_tvalue *v = p->arg < p->nargs ? &p->args[p->arg++] : NULL;
-    const bool good = v && kap_t_basic(*v) == KAP_T_BASIC_INT && v->i <= FMT_WIDTH_MAX && v->i >= least;
-    *ret = good ? (int)v->i : 0;
-    if (!good)
-        kap_buf_adds(p->out, bad);
-    return good;
+    const struct kap_tvalue *v = p->next_arg < p->nargs ? &p->args[p->next_arg++] : NULL;
+    const bool is_valid = v && kap_t_basic(*v) == KAP_T_BASIC_INT && v->i <= FMT_WIDTH_MAX && v->i >= min;
+    *ret = is_valid ? (int)v->i : 0;
+    if (!is_valid)
+        kap_buf_adds(p->out, error_text);
+    return is_valid;
 }
 
-static bool at(const struct printer *p, char c)
+static bool is_at(const struct printer *p, char c)
 {
     return p->i < p->format.n && p->format.p[p->i] == c;
 }
 
 /* "[3]*.[2]*[1]f": an index is for the star behind it, or else for the verb; a number behind one is a mistake. */
-static void read_width(struct printer *p, struct fmt_spec *sp)
+static void read_width_and_precision(struct printer *p, struct fmt_spec *sp)
 {
     bool indexed = read_index(p);
-    if (at(p, '*')) {
-        sp->has_width = take_count(p, &sp->width, -FMT_WIDTH_MAX, "%!(BADWIDTH)");
+    if (is_at(p, '*')) {
+        sp->has_width = read_star_argument(p, &sp->width, -FMT_WIDTH_MAX, "%!(BADWIDTH)");
         indexed = false;
     } else {
         sp->has_width = read_number(p, &sp->width);
-        p->good_index &= !(indexed && sp->has_width);
+        p->is_index_valid &= !(indexed && sp->has_width);
     }
     if (sp->width < 0) {
         sp->minus = true;
         sp->zero = false;
         sp->width = -sp->width;
     }
-    if (at(p, '.') && p->i + 1 < p->format.n) {
+    if (is_at(p, '.') && p->i + 1 < p->format.n) {
         p->i++;
-        p->good_index &= !indexed;
+        p->is_index_valid &= !indexed;
         indexed = read_index(p);
-        if (at(p, '*')) {
-            sp->has_prec = take_count(p, &sp->prec, 0, "%!(BADPREC)");
+        if (is_at(p, '*')) {
+            sp->has_prec = read_star_argument(p, &sp->prec, 0, "%!(BADPREC)");
             indexed = false;
         } else {
             (void)read_number(p, &sp->prec);
@@ -113,12 +113,12 @@ static void read_width(struct printer *p, struct fmt_spec *sp)
         read_index(p);
 }
 
-static void print_verb(struct printer *p)
+static void print_conversion(struct printer *p)
 {
-    struct fmt_spec sp = { .strict = p->strict };
-    p->good_index = true;
+    struct fmt_spec sp = { .is_strict = p->is_strict };
+    p->is_index_valid = true;
     read_flags(p, &sp);
-    read_width(p, &sp);
+    read_width_and_precision(p, &sp);
     if (p->i >= p->format.n) {
         kap_buf_adds(p->out, "%!(NOVERB)");
         return;
@@ -130,24 +130,24 @@ static void print_verb(struct printer *p)
     memcpy(sp.verb, p->format.p + p->i, sp.verb_n);
     p->i += sp.verb_n;
     if (sp.verb[0] == 'v') {
-        sp.names = sp.plus;
-        sp.syntax = sp.sharp;
+        sp.prints_names = sp.plus;
+        sp.is_go_syntax = sp.sharp;
         sp.plus = sp.sharp = false;
     }
     if (sp.verb[0] == '%')
         kap_buf_addc(p->out, '%');
-    else if (!p->good_index)
+    else if (!p->is_index_valid)
         kap_buf_addf(p->out, "%%!%.*s(BADINDEX)", (int)sp.verb_n, sp.verb);
-    else if (p->arg >= p->nargs)
+    else if (p->next_arg >= p->nargs)
         kap_buf_addf(p->out, "%%!%.*s(MISSING)", (int)sp.verb_n, sp.verb);
     else
-        fmt_value(p->out, &sp, p->args[p->arg++]);
+        fmt_value(p->out, &sp, p->args[p->next_arg++]);
 }
 
 static void print_formatted(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n,
                             bool strict)
 {
-    struct printer p = { .out = out, .format = format, .args = args, .nargs = n, .strict = strict };
+    struct printer p = { .out = out, .format = format, .args = args, .nargs = n, .is_strict = strict };
     while (p.i < format.n && !out->failed) {
         const char *percent = memchr(format.p + p.i, '%', format.n - p.i);
         const size_t stop = percent ? (size_t)(percent - format.p) : format.n;
@@ -155,17 +155,18 @@ static void print_formatted(struct kap_buf *out, struct kap_str format, const st
         p.i = stop;
         if (percent) {
             p.i++;
-            print_verb(&p);
+            print_conversion(&p);
         }
     }
-    if (p.reordered || p.arg >= n)
+    if (p.has_arg_index || p.next_arg >= n)
         return;
     kap_buf_adds(out, "%!(EXTRA ");
-    for (size_t i = p.arg; i < n; i++) {
+    for (size_t i = p.next_arg; i < n; i++) {
         const bool nil = kap_t_is_nil(args[i]);
-        kap_buf_addf(out, "%s%s%s", i > p.arg ? ", " : "", nil ? "<nil>" : kap_t_type(args[i]), nil ? "" : "=");
+        kap_buf_addf(out, "%s%s%s", i > p.next_arg ? ", " : "", nil ? "<nil>" : kap_t_type_name(args[i]),
+                     nil ? "" : "=");
         if (!nil)
-            fmt_value(out, &plain, args[i]);
+            fmt_value(out, &default_spec, args[i]);
     }
     kap_buf_addc(out, ')');
 }
@@ -193,6 +194,6 @@ void kap_t_print(struct kap_buf *out, const struct kap_tvalue *args, size_t n)
         if (is_string(args[i]))
             kap_buf_add(out, args[i].s);
         else
-            fmt_value(out, &plain, args[i]);
+            fmt_value(out, &default_spec, args[i]);
     }
 }

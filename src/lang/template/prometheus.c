@@ -60,23 +60,23 @@ static KAP_T_FN(fn_args)
     return true;
 }
 
-static bool give_link(struct kap_tcall *c, struct kap_str expression, int tab, struct kap_tvalue *ret)
+static bool return_link(struct kap_tcall *c, struct kap_str expression, int tab, struct kap_tvalue *ret)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
     kap_buf_adds(&b, "/graph?g0.expr=");
     kap_url_escape(&b, expression);
     kap_buf_addf(&b, "&g0.tab=%d", tab);
-    return kap_t_give(c, &b, ret);
+    return kap_t_return_text(c, &b, ret);
 }
 
 static KAP_T_FN(fn_graph_link)
 {
-    return give_link(c, a[0].s, 0, ret);
+    return return_link(c, a[0].s, 0, ret);
 }
 
 static KAP_T_FN(fn_table_link)
 {
-    return give_link(c, a[0].s, 1, ret);
+    return return_link(c, a[0].s, 1, ret);
 }
 
 static struct kap_str get_external_url(const struct kap_rule_data *rule)

@@ -19,25 +19,25 @@ static enum kap_status compile(const char *name, struct kap_str text, unsigned f
     KAP_TRY(kap_template_parse(t, err));
     const struct kap_tnode *call = flags & KAP_TEMPLATE_ALERTMANAGER ? kap_template_find_undefined_call(t) : NULL;
     if (call) {
-        t->doubt = kap_arena_printf(t->arena, "template: %s: template \"%.*s\" not defined", name,
-                                    KAP_STR_ARG(call->text));
-        t->mistake = call->pos;
+        t->possible_error = kap_arena_printf(t->arena, "template: %s: template \"%.*s\" not defined", name,
+                                             KAP_STR_ARG(call->text));
+        t->error_pos = call->pos;
         if (flags & KAP_TEMPLATE_HTML)
-            t->broken = t->doubt;
+            t->render_error = t->possible_error;
         return KAP_OK;
     }
     struct kap_error why;
     if ((flags & KAP_TEMPLATE_HTML) && kap_template_escape(t, &why) != KAP_OK)
-        t->broken = kap_arena_strdup(t->arena, why.msg);
+        t->render_error = kap_arena_strdup(t->arena, why.msg);
     return KAP_OK;
 }
 
 /* --- shared ones: the tasks of an installation have few different texts --- */
 
 static kap_mutex lock = KAP_MUTEX("template");
-static struct kap_map *templates; /* by key_of(); NULL: there are none */
+static struct kap_map *templates; /* by make_key(); NULL: there are none */
 
-static struct kap_str key_of(struct kap_buf *b, const char *name, struct kap_str text, unsigned flags)
+static struct kap_str make_key(struct kap_buf *b, const char *name, struct kap_str text, unsigned flags)
 {
     kap_buf_addf(b, "%u %s", flags, name);
     kap_buf_addc(b, '\0');
@@ -57,7 +57,7 @@ enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned
                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const struct kap_str key = key_of(&b, name, text, flags);
+    const struct kap_str key = make_key(&b, name, text, flags);
     kap_lock(&lock);
     struct kap_template *t = templates ? kap_map_get(templates, key) : NULL;
     enum kap_status status = KAP_OK;
@@ -70,7 +70,7 @@ enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned
         }
     }
     if (status == KAP_OK) {
-        t->shared++;
+        t->refs++;
         *ret = t;
     } else {
         free_template(t);
@@ -84,9 +84,9 @@ void kap_template_free(struct kap_template *t)
     if (!t)
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const struct kap_str key = key_of(&b, t->name, t->text, t->flags);
+    const struct kap_str key = make_key(&b, t->name, t->text, t->flags);
     kap_lock(&lock);
-    if (--t->shared == 0) {
+    if (--t->refs == 0) {
         kap_map_del(templates, key);
         if (kap_map_len(templates) == 0) {
             kap_map_free(templates);
@@ -102,28 +102,28 @@ enum kap_status kap_template_check(const char *name, struct kap_str text, unsign
     struct kap_template *t = NULL;
     struct kap_error found;
     enum kap_status status = compile(name, text, flags, &t, &found);
-    if (status == KAP_OK && (t->broken || t->doubt))
-        status = kap_fail(&found, KAP_EINVAL, "%s", t->broken ? t->broken : t->doubt);
+    if (status == KAP_OK && (t->render_error || t->possible_error))
+        status = kap_fail(&found, KAP_EINVAL, "%s", t->render_error ? t->render_error : t->possible_error);
     if (status != KAP_OK && t)
-        status = kap_fail(err, status, "%s, at line %zu column %zu", found.msg, kap_template_line(t, t->mistake),
-                          kap_template_column(t, t->mistake) + 1);
+        status = kap_fail(err, status, "%s, at line %zu column %zu", found.msg, kap_template_line(t, t->error_pos),
+                          kap_template_column(t, t->error_pos) + 1);
     else if (status != KAP_OK)
         status = kap_fail(err, status, "%s", found.msg);
     free_template(t);
     return status;
 }
 
-bool kap_template_constant(const struct kap_template *t, struct kap_str *ret)
+bool kap_template_is_constant(const struct kap_template *t, struct kap_str *ret)
 {
     const bool text = t->root->nitems == 1 && t->root->items[0]->kind == KAP_N_TEXT;
-    if (t->broken || (t->root->nitems > 0 && !text))
+    if (t->render_error || (t->root->nitems > 0 && !text))
         return false;
     *ret = text ? t->root->items[0]->value.s : KAP_STR("");
     return true;
 }
 
 /* The last definition of a name counts; a block's body is one. */
-struct kap_tnode *kap_template_find(const struct kap_template *t, struct kap_str name)
+struct kap_tnode *kap_template_find_body(const struct kap_template *t, struct kap_str name)
 {
     for (const struct kap_tdefine *d = t->defines; d; d = d->next)
         if (kap_str_eq(d->name, name))

@@ -61,8 +61,8 @@ struct kap_tpair {
 };
 
 struct kap_tmap {
-    const char *type; /* Go's name, for messages: "map[string]string" */
-    bool strings;     /* a missing key is "" for index (map[string]string), else no value */
+    const char *type;       /* Go's name, for messages: "map[string]string" */
+    bool has_string_values; /* a missing key is "" for index (map[string]string), else no value */
     size_t n;
     const struct kap_tpair *v; /* in byte order of the keys, unique */
 };
@@ -138,10 +138,11 @@ enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned
 enum kap_status kap_template_check(const char *name, struct kap_str text, unsigned flags, struct kap_error *err);
 void kap_template_free(struct kap_template *t); /* NULL is fine */
 /* True when the template is plain text; it is *ret then (borrowed): callers skip building data. */
-bool kap_template_constant(const struct kap_template *t, struct kap_str *ret);
+bool kap_template_is_constant(const struct kap_template *t, struct kap_str *ret);
 /* Does what rendering does, in a fraction of the time, for templates that only put texts and fields of the dot behind each
  * other, where all of these are texts among `fields`. False: there is more to it, and out is as it was. */
-bool kap_template_fill(const struct kap_template *t, const struct kap_tpair *fields, size_t n, struct kap_buf *out);
+bool kap_template_render_simple(const struct kap_template *t, const struct kap_tpair *fields, size_t n,
+                                struct kap_buf *out);
 /* Appends to out. On failure out holds what was written before (as Go does): drop it. KAP_ELIMIT: over a limit.
  * `scratch` takes intermediate strings. */
 enum kap_status kap_template_render(const struct kap_template *t, struct kap_tvalue dot, struct kap_arena *scratch,
@@ -152,9 +153,9 @@ struct kap_template_define {
     struct kap_str source; /* "{{define ..}}..{{end}}", which trims no text around it */
 };
 /* Returns copies in the arena. */
-struct kap_template_define *kap_template_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n);
+struct kap_template_define *kap_template_list_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n);
 /* Does it call a template that it does not define? The name is borrowed. */
-bool kap_template_missing(const struct kap_template *t, struct kap_str *ret_name);
+bool kap_template_has_undefined_call(const struct kap_template *t, struct kap_str *ret_name);
 
 /* Go's fmt.Sprintf and fmt.Sprint over values, as templates' printf and print do. */
 void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);

@@ -22,11 +22,11 @@ struct kap_tvalue kap_t_value(struct kap_value v)
     return (struct kap_tvalue){ .kind = KAP_T_NIL };
 }
 
-static struct kap_tvalue map_value(struct kap_arena *a, const char *type, bool strings, const struct kap_tpair *v,
-                                   size_t n)
+static struct kap_tvalue wrap_sorted_pairs(struct kap_arena *a, const char *type, bool has_string_values,
+                                           const struct kap_tpair *v, size_t n)
 {
     struct kap_tmap *m = KAP_ARENA_NEW(a, struct kap_tmap);
-    *m = (struct kap_tmap){ .type = type, .strings = strings, .n = n, .v = v };
+    *m = (struct kap_tmap){ .type = type, .has_string_values = has_string_values, .n = n, .v = v };
     return (struct kap_tvalue){ .kind = KAP_T_MAP, .map = m };
 }
 
@@ -36,17 +36,17 @@ struct kap_tvalue kap_t_tags(struct kap_arena *a, const struct kap_tags *t)
     struct kap_tpair *v = KAP_ARENA_ARRAY(a, struct kap_tpair, n);
     for (size_t i = 0; i < n; i++)
         v[i] = (struct kap_tpair){ .key = kap_sym_str(t->v[i].key), .v = kap_t_str(t->v[i].val) };
-    return map_value(a, "map[string]string", true, v, n);
+    return wrap_sorted_pairs(a, "map[string]string", true, v, n);
 }
 
-struct ordered {
+struct indexed_pair {
     struct kap_tpair pair;
     size_t index;
 };
 
-static int by_key(const void *a, const void *b)
+static int compare_by_key(const void *a, const void *b)
 {
-    const struct ordered *x = a, *y = b;
+    const struct indexed_pair *x = a, *y = b;
     const int cmp = kap_str_cmp(x->pair.key, y->pair.key);
     return cmp ? cmp : x->index < y->index ? -1 : 1;
 }
@@ -54,18 +54,18 @@ static int by_key(const void *a, const void *b)
 struct kap_tvalue kap_t_typed_map(struct kap_arena *a, const char *type, bool strings, const struct kap_tpair *v,
                                   size_t n)
 {
-    struct ordered *sorted = KAP_ARENA_ARRAY(a, struct ordered, n);
+    struct indexed_pair *sorted = KAP_ARENA_ARRAY(a, struct indexed_pair, n);
     struct kap_tpair *out = KAP_ARENA_ARRAY(a, struct kap_tpair, n);
     for (size_t i = 0; i < n; i++)
-        sorted[i] = (struct ordered){ .pair = v[i], .index = i };
-    kap_sort(sorted, n, sizeof *sorted, by_key);
+        sorted[i] = (struct indexed_pair){ .pair = v[i], .index = i };
+    kap_sort(sorted, n, sizeof *sorted, compare_by_key);
     size_t count = 0;
     for (size_t i = 0; i < n; i++) {
         if (count > 0 && kap_str_eq(out[count - 1].key, sorted[i].pair.key))
             count--;
         out[count++] = sorted[i].pair;
     }
-    return map_value(a, type, strings, out, count);
+    return wrap_sorted_pairs(a, type, strings, out, count);
 }
 
 struct kap_tvalue kap_t_map(struct kap_arena *a, const struct kap_tpair *v, size_t n)
@@ -115,7 +115,7 @@ struct kap_tvalue kap_t_row(struct kap_arena *a, const struct kap_row *row)
     return kap_t_struct(st);
 }
 
-const char *kap_t_type(struct kap_tvalue v)
+const char *kap_t_type_name(struct kap_tvalue v)
 {
     switch (v.kind) {
     case KAP_T_NONE:
@@ -137,7 +137,7 @@ const char *kap_t_type(struct kap_tvalue v)
     return "";
 }
 
-bool kap_t_truth(struct kap_tvalue v)
+bool kap_t_is_true(struct kap_tvalue v)
 {
     switch (v.kind) {
     case KAP_T_NONE:
@@ -177,10 +177,10 @@ enum kap_t_basic kap_t_basic(struct kap_tvalue v)
 
 /* --- JSON --- */
 
-static void json_pairs(struct kap_json *j, const struct kap_tpair *v, size_t n);
-static void json_struct(struct kap_json *j, const struct kap_tstruct *st);
+static void write_json_object(struct kap_json *j, const struct kap_tpair *v, size_t n);
+static void write_json_struct(struct kap_json *j, const struct kap_tstruct *st);
 
-static void json_value(struct kap_json *j, struct kap_tvalue v)
+static void write_json_value(struct kap_json *j, struct kap_tvalue v)
 {
     switch (v.kind) {
     case KAP_T_NONE:
@@ -203,23 +203,23 @@ static void json_value(struct kap_json *j, struct kap_tvalue v)
             kap_json_time(j, v.i);
         }
         return;
-    case KAP_T_MAP: json_pairs(j, v.map->v, v.map->n); return;
-    case KAP_T_STRUCT: json_struct(j, v.st); return;
+    case KAP_T_MAP: write_json_object(j, v.map->v, v.map->n); return;
+    case KAP_T_STRUCT: write_json_struct(j, v.st); return;
     case KAP_T_LIST:
         kap_json_array(j);
         for (size_t i = 0; i < v.list->n; i++)
-            json_value(j, v.list->v[i]);
+            write_json_value(j, v.list->v[i]);
         kap_json_array_end(j);
         return;
     }
 }
 
-static void json_pairs(struct kap_json *j, const struct kap_tpair *v, size_t n)
+static void write_json_object(struct kap_json *j, const struct kap_tpair *v, size_t n)
 {
     kap_json_object(j);
     for (size_t i = 0; i < n; i++) {
         kap_json_keyn(j, v[i].key);
-        json_value(j, v[i].v);
+        write_json_value(j, v[i].v);
     }
     kap_json_object_end(j);
 }
@@ -229,14 +229,14 @@ static bool is_empty(struct kap_tvalue v)
     switch (v.kind) {
     case KAP_T_TIME:
     case KAP_T_STRUCT: return false;
-    default: return !kap_t_truth(v);
+    default: return !kap_t_is_true(v);
     }
 }
 
-static void json_struct(struct kap_json *j, const struct kap_tstruct *st)
+static void write_json_struct(struct kap_json *j, const struct kap_tstruct *st)
 {
     if (!st->json) {
-        json_pairs(j, st->v, st->n);
+        write_json_object(j, st->v, st->n);
         return;
     }
     kap_json_object(j);
@@ -245,7 +245,7 @@ static void json_struct(struct kap_json *j, const struct kap_tstruct *st)
         if (kap_str_is(name, "-") || (st->json[i][name.n] && is_empty(st->v[i].v)))
             continue;
         kap_json_keyn(j, name);
-        json_value(j, st->v[i].v);
+        write_json_value(j, st->v[i].v);
     }
     kap_json_object_end(j);
 }
@@ -254,6 +254,6 @@ bool kap_t_json(struct kap_tvalue v, struct kap_buf *out)
 {
     struct kap_json j;
     kap_json_init(&j, out, false);
-    json_value(&j, v);
+    write_json_value(&j, v);
     return !j.bad_float;
 }

@@ -45,7 +45,7 @@ struct kap_tick_lambda {
 };
 
 /* The links of a chain, from the innermost one outwards, to be freed: chains may be too long for recursion. */
-const struct kap_expr **kap_tick_links(const struct kap_expr *chain, size_t *n);
+const struct kap_expr **kap_tick_list_links(const struct kap_expr *chain, size_t *n);
 /* Prints one expression as the script formatter does, at the given indentation. */
 void kap_tick_format_expr(struct kap_buf *out, const struct kap_expr *e, int indent, bool on_new_line);
 

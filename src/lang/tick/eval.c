@@ -19,14 +19,14 @@ const struct kap_deadman kap_deadman_default = {
     .message = { DEADMAN_MESSAGE, sizeof DEADMAN_MESSAGE - 1 },
 };
 
-static void define(struct eval *x, struct kap_str name, const struct value *v)
+static void define_name(struct eval *x, struct kap_str name, const struct value *v)
 {
     struct value *copy = KAP_ARENA_NEW(x->draft, struct value);
     *copy = *v;
     (void)kap_map_put(x->scope, name, copy);
 }
 
-static struct kap_str description(struct eval *x, const struct kap_comment *c)
+static struct kap_str make_description(struct eval *x, const struct kap_comment *c)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; c && i < c->nlines; i++) {
@@ -37,21 +37,21 @@ static struct kap_str description(struct eval *x, const struct kap_comment *c)
     return kap_arena_str(x->draft, kap_buf_str(&text));
 }
 
-static enum kap_status given_value(struct eval *x, const struct kap_tick_var *given, const char *expected, bool matches,
-                                   struct value *ret)
+static enum kap_status convert_supplied_var(struct eval *x, const struct kap_tick_var *supplied, const char *expected,
+                                            bool matches, struct value *ret)
 {
     if (!matches)
-        return kap_fail(x->err, KAP_EINVAL, "invalid type supplied for %.*s, got %s exp %s", KAP_STR_ARG(given->name),
-                        kap_tick_type_name(given->type), expected);
+        return kap_fail(x->err, KAP_EINVAL, "invalid type supplied for %.*s, got %s exp %s",
+                        KAP_STR_ARG(supplied->name), kap_tick_type_name(supplied->type), expected);
     struct value v = { .handler = -1 };
-    KAP_TRY(kap_tick_var_value(given, x->graph, &v.arg, x->err));
+    KAP_TRY(kap_tick_var_value(supplied, x->graph, &v.arg, x->err));
     if (v.arg.kind == KAP_ARG_LAMBDA)
         KAP_TRY(kap_eval_lambda(x, v.arg.lambda, NULL, &v));
     *ret = v;
     return KAP_OK;
 }
 
-static const struct kap_tick_var *given(const struct eval *x, struct kap_str name)
+static const struct kap_tick_var *find_supplied_var(const struct eval *x, struct kap_str name)
 {
     return x->opt->vars ? kap_tick_vars_find(x->opt->vars, name) : NULL;
 }
@@ -67,30 +67,30 @@ static enum kap_status eval_var(struct eval *x, const struct kap_tick_stmt *s)
     enum kap_var_type type = KAP_VAR_BOOL;
     const bool is_plain = kap_tick_arg_type(&v.arg, &type);
     if (is_plain)
-        kap_tick_vars_add(x->vars, s->name, description(x, s->comment), type, &v.arg);
-    const struct kap_tick_var *g = given(x, s->name);
+        kap_tick_vars_add(x->vars, s->name, make_description(x, s->comment), type, &v.arg);
+    const struct kap_tick_var *g = find_supplied_var(x, s->name);
     if (g)
-        KAP_TRY(
-            given_value(x, g, is_plain ? kap_tick_type_name(type) : "invalid type", is_plain && g->type == type, &v));
-    define(x, s->name, &v);
+        KAP_TRY(convert_supplied_var(x, g, is_plain ? kap_tick_type_name(type) : "invalid type",
+                                     is_plain && g->type == type, &v));
+    define_name(x, s->name, &v);
     return KAP_OK;
 }
 
-static enum kap_status eval_typed(struct eval *x, const struct kap_tick_stmt *s)
+static enum kap_status eval_typed_var(struct eval *x, const struct kap_tick_stmt *s)
 {
     enum kap_var_type type;
     if (!kap_tick_type_find(s->type_name, &type))
         return kap_fail(x->err, KAP_EINVAL, "invalid var type \"%.*s\"", KAP_STR_ARG(s->type_name));
-    kap_tick_vars_add(x->vars, s->name, description(x, s->comment), type, NULL);
+    kap_tick_vars_add(x->vars, s->name, make_description(x, s->comment), type, NULL);
     struct value v = { .handler = -1 };
-    const struct kap_tick_var *g = given(x, s->name);
+    const struct kap_tick_var *g = find_supplied_var(x, s->name);
     if (g)
-        KAP_TRY(given_value(x, g, kap_tick_type_name(type), g->type == type, &v));
+        KAP_TRY(convert_supplied_var(x, g, kap_tick_type_name(type), g->type == type, &v));
     else if (x->opt->is_template)
         v.arg = kap_tick_zero_value(type, x->graph);
     else
         return kap_fail(x->err, KAP_EINVAL, "missing value for var \"%.*s\".", KAP_STR_ARG(s->name));
-    define(x, s->name, &v);
+    define_name(x, s->name, &v);
     return KAP_OK;
 }
 
@@ -100,7 +100,7 @@ static enum kap_status eval_stmt(struct eval *x, const struct kap_tick_stmt *s)
     switch (s->kind) {
     case KAP_TICK_EXPR: return (s->expr->kind == KAP_EXPR_CALL ? kap_eval_arg : kap_eval_expr)(x, s->expr, &unused);
     case KAP_TICK_VAR: return eval_var(x, s);
-    case KAP_TICK_TYPED: return eval_typed(x, s);
+    case KAP_TICK_TYPED: return eval_typed_var(x, s);
     case KAP_TICK_DBRP:
     case KAP_TICK_COMMENT: break;
     }
@@ -108,7 +108,7 @@ static enum kap_status eval_stmt(struct eval *x, const struct kap_tick_stmt *s)
 }
 
 /* Regexes and lambdas among the given values are checked first, those of unknown names too. */
-static enum kap_status check_given(struct eval *x)
+static enum kap_status check_supplied_vars(struct eval *x)
 {
     for (size_t i = 0; x->opt->vars && i < x->opt->vars->n; i++) {
         struct kap_arg unused;
@@ -123,19 +123,20 @@ static enum kap_status check_given(struct eval *x)
 }
 
 /* Given values that no var of the script takes: a misspelt one leaves the default in force. */
-static void report_strays(struct eval *x)
+static void warn_about_unknown_vars(struct eval *x)
 {
-    const struct kap_tick_vars *given = x->opt->vars, *has = x->vars;
-    KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, has->n + 1);
-    for (size_t i = 0; i < has->n; i++)
-        names[i] = has->v[i].name.p; /* terminated, as all of the arena's */
-    for (size_t i = 0; given && x->opt->warn && i < given->n; i++) {
+    const struct kap_tick_vars *supplied = x->opt->vars, *declared = x->vars;
+    KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, declared->n + 1);
+    for (size_t i = 0; i < declared->n; i++)
+        names[i] = declared->v[i].name.p; /* terminated, as all of the arena's */
+    for (size_t i = 0; supplied && x->opt->warn && i < supplied->n; i++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        if (kap_map_get(x->scope, given->v[i].name))
+        if (kap_map_get(x->scope, supplied->v[i].name))
             continue;
-        const int closest = kap_closest(given->v[i].name.p, names, has->n);
-        kap_buf_addf(&text, "the script has no var %s%s%s%s", given->v[i].name.p, closest >= 0 ? ", did you mean " : "",
-                     closest >= 0 ? names[closest] : "", closest >= 0 ? "?" : "");
+        const int closest = kap_closest(supplied->v[i].name.p, names, declared->n);
+        kap_buf_addf(&text, "the script has no var %s%s%s%s", supplied->v[i].name.p,
+                     closest >= 0 ? ", did you mean " : "", closest >= 0 ? names[closest] : "",
+                     closest >= 0 ? "?" : "");
         x->opt->warn(x->opt->warn_ctx, 1, 1, text.p);
     }
 }
@@ -145,12 +146,12 @@ static void report_strays(struct eval *x)
 static enum kap_status add_source(struct eval *x, struct kap_graph_node **ret)
 {
     const char *name = x->graph->type == KAP_TASK_BATCH ? "batch" : "stream";
-    const struct kap_node_type *type = kap_registry_kind(x->opt->registry, name);
+    const struct kap_node_type *type = kap_registry_find_kind(x->opt->registry, name);
     if (!type)
         return kap_fail(x->err, KAP_EINTERNAL, "there is no node kind %s", name);
     KAP_TRY(kap_graph_add(x->graph, NULL, type, ret, x->err));
     const struct value v = { .arg = { .kind = KAP_ARG_NODE, .node = *ret }, .handler = -1 };
-    define(x, kap_str(name), &v);
+    define_name(x, kap_str(name), &v);
     return KAP_OK;
 }
 
@@ -172,7 +173,7 @@ static enum kap_status eval_script(struct eval *x, const struct kap_tick_script 
     KAP_TRY(kap_graph_check_size(s->npipes + 1, x->err));
     kap_graph_set_dbrps(x->graph, s->dbrps, s->ndbrps);
     KAP_TRY(add_source(x, &source));
-    KAP_TRY(check_given(x));
+    KAP_TRY(check_supplied_vars(x));
     for (size_t i = 0; i < s->nstmts; i++)
         KAP_TRY(eval_stmt(x, &s->stmts[i]));
     if (x->graph->deadman.global)
@@ -186,12 +187,12 @@ static enum kap_status eval_script(struct eval *x, const struct kap_tick_script 
     }
     if (!x->opt->is_template && x->graph->n <= 1)
         return kap_fail(x->err, KAP_EINVAL, "task does nothing");
-    report_strays(x);
+    warn_about_unknown_vars(x);
     return kap_precheck_nodes(x);
 }
 
 /* The name that a chain starts from. */
-static const struct kap_expr *root_of(const struct kap_tick_stmt *stmt)
+static const struct kap_expr *find_chain_root(const struct kap_tick_stmt *stmt)
 {
     const struct kap_expr *e = stmt->expr;
     while (e && e->kind == KAP_EXPR_CHAIN)
@@ -200,26 +201,26 @@ static const struct kap_expr *root_of(const struct kap_tick_stmt *stmt)
 }
 
 /* "Stream|from()", or both in one script. */
-static void hint_at_type(const struct kap_tick_script *s, struct kap_tick_hint *hint)
+static void set_task_type_hint(const struct kap_tick_script *s, struct kap_tick_hint *hint)
 {
     static const char *const sources[] = { "stream", "batch" };
-    int near = -1;
-    bool any = false;
-    for (size_t i = 0; i < s->nstmts && near < 0; i++) {
-        const struct kap_expr *e = root_of(&s->stmts[i]);
+    int closest = -1;
+    bool has_valid_root = false;
+    for (size_t i = 0; i < s->nstmts && closest < 0; i++) {
+        const struct kap_expr *e = find_chain_root(&s->stmts[i]);
         if (!e)
             continue;
         KAP_AUTO_FREE char *name = kap_strndup(e->name.p, e->name.n);
-        const bool right = strcmp(name, "stream") == 0 || strcmp(name, "batch") == 0;
-        any = any || right;
-        near = right ? -1 : kap_closest(name, sources, KAP_COUNT(sources));
+        const bool is_valid_root = strcmp(name, "stream") == 0 || strcmp(name, "batch") == 0;
+        has_valid_root = has_valid_root || is_valid_root;
+        closest = is_valid_root ? -1 : kap_closest(name, sources, KAP_COUNT(sources));
         hint->line = e->line;
         hint->character = e->character;
     }
-    if (any)
+    if (has_valid_root)
         snprintf(hint->text, sizeof hint->text, "a task reads from stream or from batch, not from both");
-    else if (near >= 0)
-        snprintf(hint->text, sizeof hint->text, "did you mean \"%s\"?", sources[near]);
+    else if (closest >= 0)
+        snprintf(hint->text, sizeof hint->text, "did you mean \"%s\"?", sources[closest]);
     else
         snprintf(hint->text, sizeof hint->text, "a script starts from stream or from batch");
 }
@@ -234,7 +235,7 @@ enum kap_status kap_tick_eval(struct kap_tick_script *s, const struct kap_tick_o
     if (hint)
         *hint = (struct kap_tick_hint){ 0 };
     if (type == KAP_TASK_INVALID) {
-        hint_at_type(s, hint ? hint : &own_hint);
+        set_task_type_hint(s, hint ? hint : &own_hint);
         return kap_fail(err, KAP_EINVAL, "invalid task type: invalid");
     }
     struct eval x = { .opt = opt,

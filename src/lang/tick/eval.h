@@ -11,8 +11,8 @@
 struct value {
     struct kap_arg arg;
     int handler;
-    size_t nodes; /* of a lambda or list, with everything put in */
-    bool is_name; /* an identifier that was not evaluated yet; `name` */
+    size_t nnodes; /* of a lambda or list, with everything put in */
+    bool is_name;  /* an identifier that was not evaluated yet; `name` */
     struct kap_str name;
 };
 
@@ -27,13 +27,13 @@ struct eval {
     size_t text_bytes; /* of texts that were computed or put into expressions so far */
 };
 
-static inline void hint_at(struct eval *x, const struct kap_expr *at)
+static inline void set_hint_position(struct eval *x, const struct kap_expr *at)
 {
     x->hint->line = at->line;
     x->hint->character = at->character;
 }
 
-static inline struct value of_value(struct kap_value v, const struct kap_expr *at)
+static inline struct value wrap_value(struct kap_value v, const struct kap_expr *at)
 {
     return (struct value){ .arg = { .kind = KAP_ARG_VALUE, .value = v, .at = at }, .handler = -1 };
 }

@@ -18,7 +18,7 @@ static int compare_names(const void *a, const void *b)
     return kap_str_cmp(*x, *y);
 }
 
-static enum kap_status undefined(struct eval *x, struct kap_str name, const struct kap_expr *at)
+static enum kap_status fail_undefined_name(struct eval *x, struct kap_str name, const struct kap_expr *at)
 {
     const size_t n = kap_map_len(x->scope) + 1; /* and the function time() */
     KAP_AUTO_FREE struct kap_str *names = KAP_ARRAY(struct kap_str, n);
@@ -33,7 +33,7 @@ static enum kap_status undefined(struct eval *x, struct kap_str name, const stru
         terminated[i] = kap_arena_str(x->draft, names[i]).p;
         kap_buf_addf(&list, "%s%s", i ? "," : "", terminated[i]);
     }
-    hint_at(x, at);
+    set_hint_position(x, at);
     const int k = kap_closest(kap_arena_str(x->draft, name).p, terminated, n);
     if (k >= 0)
         (void)snprintf(x->hint->text, sizeof x->hint->text, "did you mean %s?", terminated[k]);
@@ -44,7 +44,7 @@ enum kap_status kap_eval_look_up(struct eval *x, struct kap_str name, const stru
 {
     const struct value *v = kap_map_get(x->scope, name);
     if (!v)
-        return undefined(x, name, at);
+        return fail_undefined_name(x, name, at);
     *ret = *v;
     ret->arg.at = at;
     return KAP_OK;
@@ -60,7 +60,7 @@ static enum kap_status eval_value(struct eval *x, const struct kap_expr *e, stru
 /* ---- operators ---- */
 
 /* As Go prints the value of an interface. */
-static void show(struct kap_buf *b, const struct kap_arg *a)
+static void format_go_value(struct kap_buf *b, const struct kap_arg *a)
 {
     if (a->kind != KAP_ARG_VALUE) {
         kap_buf_adds(b, a->kind == KAP_ARG_NODE     ? a->node->name
@@ -94,7 +94,7 @@ static enum kap_status eval_unary(struct eval *x, const struct kap_expr *e, stru
         v.arg.value.i = (int64_t)(0 - (uint64_t)v.arg.value.i);
     } else {
         KAP_AUTO_BUF struct kap_buf shown = { .max = 256 };
-        show(&shown, &v.arg);
+        format_go_value(&shown, &v.arg);
         return kap_fail(x->err, KAP_EINVAL, "line %d char %d: invalid arugument to '%s' %s", e->line, e->character,
                         kap_op_text(e->op), shown.p ? shown.p : "");
     }
@@ -111,14 +111,14 @@ static enum kap_status eval_list(struct eval *x, const struct kap_expr *e, struc
         struct value v = { 0 };
         KAP_TRY(eval_value(x, e->args[i], &v));
         list[i] = v.arg;
-        nodes += 1 + v.nodes;
+        nodes += 1 + v.nnodes;
         if (nodes > KAP_TICK_LAMBDA_NODES)
             return kap_fail(x->err, KAP_ELIMIT, "list has more than %d parts with all its vars put in",
                             KAP_TICK_LAMBDA_NODES);
     }
     *ret = (struct value){ .arg = { .kind = KAP_ARG_LIST, .list = list, .nlist = e->nargs, .at = e },
                            .handler = -1,
-                           .nodes = nodes };
+                           .nnodes = nodes };
     return KAP_OK;
 }
 
@@ -126,9 +126,9 @@ static enum kap_status eval_list(struct eval *x, const struct kap_expr *e, struc
 
 static enum kap_status eval_args(struct eval *x, const struct kap_expr *call, const struct kap_arg **ret, size_t *n);
 
-static enum kap_status no_function(struct eval *x, const struct kap_expr *e)
+static enum kap_status fail_unknown_function(struct eval *x, const struct kap_expr *e)
 {
-    hint_at(x, e);
+    set_hint_position(x, e);
     return kap_fail(x->err, KAP_EINVAL, "line %d char %d: no global function \"%.*s\" defined", e->line, e->character,
                     KAP_STR_ARG(e->name));
 }
@@ -141,7 +141,7 @@ enum kap_status kap_eval_arg(struct eval *x, const struct kap_expr *e, struct va
     if (e->kind != KAP_EXPR_CALL || kap_str_is(e->name, "time"))
         return eval_value(x, e, ret);
     KAP_TRY(eval_args(x, e, &args, &n));
-    return no_function(x, e);
+    return fail_unknown_function(x, e);
 }
 
 /* One list as the only argument stands for its items. */
@@ -189,7 +189,7 @@ static enum kap_status eval_function(struct eval *x, const struct kap_expr *e, s
     if (kap_eval_constant(x, e, ret) == KAP_OK)
         return KAP_OK;
     if (!kap_lambda_fn_find(e->name) || kap_map_get(x->scope, e->name))
-        return no_function(x, e);
+        return fail_unknown_function(x, e);
     const enum kap_status st = x->err->status;
     (void)kap_wrap(x->err, "line %d char %d", e->line, e->character);
     return st;
@@ -203,17 +203,17 @@ static enum kap_status read_property(struct eval *x, const struct kap_expr *link
     const struct kap_prop *p = kap_bind_find(n->type->props, link->right->name);
     const void *m = p ? (const char *)n->config + p->offset : NULL;
     switch (p ? p->kind : KAP_PROP_END) {
-    case KAP_PROP_INT: *ret = of_value(kap_value_i(*(const int64_t *)m), link); return KAP_OK;
-    case KAP_PROP_DURATION: *ret = of_value(kap_value_dur(*(const int64_t *)m), link); return KAP_OK;
-    case KAP_PROP_FLOAT: *ret = of_value(kap_value_f(*(const double *)m), link); return KAP_OK;
-    case KAP_PROP_STRING: *ret = of_value(kap_value_s(*(const struct kap_str *)m), link); return KAP_OK;
+    case KAP_PROP_INT: *ret = wrap_value(kap_value_i(*(const int64_t *)m), link); return KAP_OK;
+    case KAP_PROP_DURATION: *ret = wrap_value(kap_value_dur(*(const int64_t *)m), link); return KAP_OK;
+    case KAP_PROP_FLOAT: *ret = wrap_value(kap_value_f(*(const double *)m), link); return KAP_OK;
+    case KAP_PROP_STRING: *ret = wrap_value(kap_value_s(*(const struct kap_str *)m), link); return KAP_OK;
     case KAP_PROP_BOOL:
-    case KAP_PROP_FLAG: *ret = of_value(kap_value_b(*(const bool *)m), link); return KAP_OK;
+    case KAP_PROP_FLAG: *ret = wrap_value(kap_value_b(*(const bool *)m), link); return KAP_OK;
     default: break;
     }
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    kap_graph_shown(&shown, n->type);
-    hint_at(x, link->right);
+    kap_graph_add_type_name(&shown, n->type);
+    set_hint_position(x, link->right);
     (void)snprintf(x->hint->text, sizeof x->hint->text, "methods are called with parentheses: %s%.*s(..)",
                    kap_op_text(link->op), KAP_STR_ARG(link->right->name));
     return kap_fail(x->err, KAP_EINVAL, "line %d char %d: object %s has no property %.*s", link->line, link->character,
@@ -230,7 +230,7 @@ static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, st
     if (v->is_name)
         KAP_TRY(kap_eval_look_up(x, v->name, link->left, v));
     if (v->arg.kind != KAP_ARG_NODE) {
-        hint_at(x, right);
+        set_hint_position(x, right);
         (void)snprintf(x->hint->text, sizeof x->hint->text, "only nodes have methods");
         return kap_fail(x->err, KAP_EINVAL, "line %d char %d: cannot get properties of non pointer value", right->line,
                         right->character);
@@ -246,7 +246,7 @@ static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, st
     struct kap_bind_target target = { v->arg.node, v->handler };
     const enum kap_status st = kap_bind_call(target, &call, &target, x->hint->text, x->err);
     if (st != KAP_OK) {
-        hint_at(x, right);
+        set_hint_position(x, right);
         return st;
     }
     KAP_TRY(kap_precheck_call(x, &call, &target));
@@ -255,7 +255,7 @@ static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, st
 }
 
 /* f(..) with something behind it: no function gives a node, so the link will say what is wrong, whatever f is. */
-static enum kap_status eval_called(struct eval *x, const struct kap_expr *call, struct value *ret)
+static enum kap_status eval_call_at_chain_start(struct eval *x, const struct kap_expr *call, struct value *ret)
 {
     const struct kap_arg *args;
     size_t n;
@@ -266,10 +266,10 @@ static enum kap_status eval_called(struct eval *x, const struct kap_expr *call, 
 static enum kap_status eval_chain(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     size_t n;
-    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_links(e, &n);
+    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_list_links(e, &n);
     const struct kap_expr *base = links[0]->left;
     if (base->kind == KAP_EXPR_CALL)
-        KAP_TRY(eval_called(x, base, ret));
+        KAP_TRY(eval_call_at_chain_start(x, base, ret));
     else
         KAP_TRY(kap_eval_expr(x, base, ret));
     for (size_t i = 0; i < n; i++)
@@ -282,7 +282,7 @@ enum kap_status kap_eval_expr(struct eval *x, const struct kap_expr *e, struct v
     switch (e->kind) {
     case KAP_EXPR_LITERAL:
         kap_eval_own_regex(x, e->value);
-        *ret = of_value(e->value, e);
+        *ret = wrap_value(e->value, e);
         if (e->value.type == KAP_STRING) /* the draft may outlive the script */
             ret->arg.value.s = kap_arena_str(x->draft, e->value.s);
         return KAP_OK;

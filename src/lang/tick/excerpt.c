@@ -8,7 +8,7 @@
 #define EXCERPT_BYTES 160 /* of a long line */
 
 /* The number after `word`, which must come at *p; moves *p behind it. */
-static bool number_after(const char **p, const char *word, int *ret)
+static bool parse_number_after(const char **p, const char *word, int *ret)
 {
     const size_t n = strlen(word);
     if (strncmp(*p, word, n) != 0)
@@ -24,12 +24,12 @@ static bool number_after(const char **p, const char *word, int *ret)
     return true;
 }
 
-static bool find_place(const char *message, int *line, int *character)
+static bool find_position(const char *message, int *line, int *character)
 {
     for (const char *p = message; (p = strstr(p, "line ")) != NULL; p++) {
         const char *q = p;
         int l, c;
-        if (!number_after(&q, "line ", &l) || !number_after(&q, " char ", &c))
+        if (!parse_number_after(&q, "line ", &l) || !parse_number_after(&q, " char ", &c))
             continue;
         if (l == 0 || c == 0)
             return false;
@@ -81,44 +81,44 @@ static bool is_word_char(char c)
 }
 
 /* What other languages write there, and what this one does. */
-static const struct form {
-    const char *foreign, *ours;
-} forms[] = {
+static const struct spelling {
+    const char *foreign, *tickscript;
+} spellings[] = {
     { "&&", "AND" }, { "||", "OR" }, { "and", "AND" },   { "or", "OR" },       { "not", "!" },
     { "=", "==" },   { "#", "//" },  { "true", "TRUE" }, { "false", "FALSE" },
 };
 
-static const struct form *find_form(struct kap_str line, size_t at)
+static const struct spelling *find_foreign_spelling(struct kap_str line, size_t at)
 {
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        const size_t n = strlen(forms[i].foreign);
-        const bool is_word = is_word_char(forms[i].foreign[0]);
-        if (at + n <= line.n && memcmp(line.p + at, forms[i].foreign, n) == 0 &&
+    for (size_t i = 0; i < sizeof spellings / sizeof *spellings; i++) {
+        const size_t n = strlen(spellings[i].foreign);
+        const bool is_word = is_word_char(spellings[i].foreign[0]);
+        if (at + n <= line.n && memcmp(line.p + at, spellings[i].foreign, n) == 0 &&
             !(is_word && at + n < line.n && is_word_char(line.p[at + n])))
-            return &forms[i];
+            return &spellings[i];
     }
     return NULL;
 }
 
-static bool is_not_equal(struct kap_str line, size_t at)
+static bool is_sql_not_equal(struct kap_str line, size_t at)
 {
     return at > 0 && at < line.n && line.p[at] == '>' && line.p[at - 1] == '<';
 }
 
 /* The form that other languages have there, where this one has another; NULL: none. */
-static const char *other_language(struct kap_str line, size_t at)
+static const char *advise_on_foreign_syntax(struct kap_str line, size_t at)
 {
-    const bool behind_digit = at > 0 && at < line.n && line.p[at - 1] >= '0' && line.p[at - 1] <= '9';
-    if (behind_digit && strchr("eE_", line.p[at]))
+    const bool follows_digit = at > 0 && at < line.n && line.p[at - 1] >= '0' && line.p[at - 1] <= '9';
+    if (follows_digit && strchr("eE_", line.p[at]))
         return "numbers are written in full: 1000.0";
-    if (is_not_equal(line, at))
+    if (is_sql_not_equal(line, at))
         return "did you mean !=?";
-    const struct form *form = find_form(line, at);
-    return form ? form->ours : NULL;
+    const struct spelling *spelling = find_foreign_spelling(line, at);
+    return spelling ? spelling->tickscript : NULL;
 }
 
 /* The word, text or sign that begins there. */
-static size_t length_at(struct kap_str line, size_t at)
+static size_t measure_token(struct kap_str line, size_t at)
 {
     const char c = at < line.n ? line.p[at] : ' ';
     const char *end = c == '\'' || c == '"' ? memchr(line.p + at + 1, c, line.n - at - 1) : NULL;
@@ -131,7 +131,7 @@ static size_t length_at(struct kap_str line, size_t at)
 }
 
 /* The word that a hint such as "did you mean |from(..)?" proposes. */
-static struct kap_str proposed(const char *hint)
+static struct kap_str extract_suggestion(const char *hint)
 {
     static const char before[] = "did you mean ";
     const char *from = strstr(hint, before);
@@ -148,22 +148,22 @@ void kap_tick_find_mistake(struct kap_str script, const char *message, const str
     struct kap_str line;
     *ret = (struct kap_tick_mistake){ .line = hint->line, .character = hint->character };
     if ((!find_invalid_regex(script, message, &ret->line, &ret->character) &&
-         !find_place(message, &ret->line, &ret->character) && ret->line == 0) ||
+         !find_position(message, &ret->line, &ret->character) && ret->line == 0) ||
         !find_line(script, ret->line, &line) || ret->character < 1 || (size_t)ret->character > line.n + 1) {
         ret->line = ret->character = 0;
         return;
     }
     size_t at = (size_t)ret->character - 1;
-    struct kap_str correction = proposed(hint->text);
-    const struct form *form = strstr(message, "parser: unexpected ") ? find_form(line, at) : NULL;
-    ret->length = length_at(line, at);
+    struct kap_str correction = extract_suggestion(hint->text);
+    const struct spelling *spelling = strstr(message, "parser: unexpected ") ? find_foreign_spelling(line, at) : NULL;
+    ret->length = measure_token(line, at);
     if (correction.n && !is_word_char(correction.p[0]) && at > 0 && is_word_char(line.p[at])) {
         at--; /* the sign in front of the name is a part of it */
         ret->length++;
-    } else if (form) {
-        correction = kap_str(form->ours);
-        ret->length = strlen(form->foreign);
-    } else if (is_not_equal(line, at)) {
+    } else if (spelling) {
+        correction = kap_str(spelling->tickscript);
+        ret->length = strlen(spelling->foreign);
+    } else if (is_sql_not_equal(line, at)) {
         correction = KAP_STR("!=");
         at--;
         ret->length = 2;
@@ -177,7 +177,7 @@ bool kap_tick_error_excerpt(struct kap_buf *out, struct kap_str script, const ch
 {
     int line = hint ? hint->line : 0, character = hint ? hint->character : 0;
     struct kap_str text;
-    if ((!find_invalid_regex(script, message, &line, &character) && !find_place(message, &line, &character) &&
+    if ((!find_invalid_regex(script, message, &line, &character) && !find_position(message, &line, &character) &&
          line == 0) ||
         !find_line(script, line, &text) || (size_t)character > text.n + 1)
         return false;
@@ -195,8 +195,8 @@ bool kap_tick_error_excerpt(struct kap_buf *out, struct kap_str script, const ch
             kap_buf_addc(out, c == '\t' ? '\t' : ' ');
     }
     kap_buf_adds(out, "^\n");
-    const char *ours = strstr(message, "parser: unexpected ") ? other_language(text, at) : NULL;
-    if (ours)
-        kap_buf_addf(out, strchr(ours, ' ') ? "      %s\n" : "      did you mean %s?\n", ours);
+    const char *advice = strstr(message, "parser: unexpected ") ? advise_on_foreign_syntax(text, at) : NULL;
+    if (advice)
+        kap_buf_addf(out, strchr(advice, ' ') ? "      %s\n" : "      did you mean %s?\n", advice);
     return true;
 }

@@ -2,19 +2,19 @@
 
 #include "base/mem.h"
 
-static struct kap_expr *primary(struct tick_parser *p);
+static struct kap_expr *parse_primary(struct tick_parser *p);
 
 /* ---- calls, lists ---- */
 
 /* Items up to the closing token, parted by commas; one at the end is fine. */
-static bool list_items(struct tick_parser *p, enum kap_token_type close,
-                       struct kap_expr *(*item)(struct tick_parser *p), struct kap_expr *into)
+static bool parse_items(struct tick_parser *p, enum kap_token_type close,
+                        struct kap_expr *(*item)(struct tick_parser *p), struct kap_expr *into)
 {
     while (tick_peek(p)->type != close) {
         struct kap_expr *e = item(p);
         if (!e)
             return false;
-        into->args = KAP_ARENA_ROOM(p->arena, into->args, into->nargs);
+        into->args = KAP_ARENA_GROW(p->arena, into->args, into->nargs);
         into->args[into->nargs++] = e;
         into->depth = KAP_MAX(into->depth, e->depth + 1);
         if (tick_peek(p)->type != KAP_TOKEN_COMMA)
@@ -24,37 +24,37 @@ static bool list_items(struct tick_parser *p, enum kap_token_type close,
     return tick_expect(p, close);
 }
 
-static struct kap_expr *call(struct tick_parser *p, struct kap_expr *(*argument)(struct tick_parser *p))
+static struct kap_expr *parse_call(struct tick_parser *p, struct kap_expr *(*argument)(struct tick_parser *p))
 {
-    struct kap_expr *e = tick_identifier(p);
+    struct kap_expr *e = tick_parse_identifier(p);
     if (!e || !tick_expect(p, KAP_TOKEN_LPAREN))
         return NULL;
     if (++p->nesting > KAP_TICK_NESTING)
-        return tick_too_deep(p, &p->last, KAP_TICK_NESTING);
+        return tick_fail_too_deep(p, &p->last, KAP_TICK_NESTING);
     e->kind = KAP_EXPR_CALL;
-    if (!list_items(p, KAP_TOKEN_RPAREN, argument, e))
+    if (!parse_items(p, KAP_TOKEN_RPAREN, argument, e))
         return NULL;
     p->nesting--;
     e->multi_line = e->nargs > 0 && e->args[e->nargs - 1]->line != e->line;
     return tick_check_depth(p, e);
 }
 
-static struct kap_expr *list_item(struct tick_parser *p)
+static struct kap_expr *parse_list_item(struct tick_parser *p)
 {
     switch (tick_peek(p)->type) {
-    case KAP_TOKEN_IDENT: return tick_identifier(p);
-    case KAP_TOKEN_STRING: return tick_string(p);
-    case KAP_TOKEN_STAR: return tick_star(p);
-    default: return tick_unexpected(p, tick_peek(p), "\"identifier\",\"string\",\"*\"");
+    case KAP_TOKEN_IDENT: return tick_parse_identifier(p);
+    case KAP_TOKEN_STRING: return tick_parse_string(p);
+    case KAP_TOKEN_STAR: return tick_parse_star(p);
+    default: return tick_fail_unexpected(p, tick_peek(p), "\"identifier\",\"string\",\"*\"");
     }
 }
 
-static struct kap_expr *list(struct tick_parser *p)
+static struct kap_expr *parse_list(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LIST, &t);
     e->comment = tick_take_comment(p);
-    if (!list_items(p, KAP_TOKEN_RBRACKET, list_item, e))
+    if (!parse_items(p, KAP_TOKEN_RBRACKET, parse_list_item, e))
         return NULL;
     return e;
 }
@@ -66,7 +66,7 @@ static bool is_operator(const struct kap_tick_token *t)
     return t->type == KAP_TOKEN_OPERATOR;
 }
 
-static int precedence(enum kap_op op)
+static int get_precedence(enum kap_op op)
 {
     switch (op) {
     case KAP_OP_OR: return 0;
@@ -85,8 +85,8 @@ static int precedence(enum kap_op op)
     }
 }
 
-static struct kap_expr *binary(struct tick_parser *p, const struct kap_tick_token *op, struct kap_expr *left,
-                               struct kap_expr *right, const struct kap_comment *comment)
+static struct kap_expr *make_binary(struct tick_parser *p, const struct kap_tick_token *op, struct kap_expr *left,
+                                    struct kap_expr *right, const struct kap_comment *comment)
 {
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_BINARY, op);
     e->op = op->op;
@@ -99,16 +99,16 @@ static struct kap_expr *binary(struct tick_parser *p, const struct kap_tick_toke
 }
 
 /* Operator-precedence parsing; all operators are left-associative. */
-static struct kap_expr *climb(struct tick_parser *p, struct kap_expr *left, int min)
+static struct kap_expr *parse_operators(struct tick_parser *p, struct kap_expr *left, int min)
 {
-    while (left && is_operator(tick_peek(p)) && precedence(tick_peek(p)->op) >= min) {
+    while (left && is_operator(tick_peek(p)) && get_precedence(tick_peek(p)->op) >= min) {
         const struct kap_tick_token op = tick_next(p);
         const struct kap_comment *comment = tick_take_comment(p);
-        struct kap_expr *right = primary(p);
-        const int own = precedence(op.op);
-        while (right && is_operator(tick_peek(p)) && precedence(tick_peek(p)->op) > own)
-            right = climb(p, right, precedence(tick_peek(p)->op));
-        left = right ? binary(p, &op, left, right, comment) : NULL;
+        struct kap_expr *right = parse_primary(p);
+        const int own = get_precedence(op.op);
+        while (right && is_operator(tick_peek(p)) && get_precedence(tick_peek(p)->op) > own)
+            right = parse_operators(p, right, get_precedence(tick_peek(p)->op));
+        left = right ? make_binary(p, &op, left, right, comment) : NULL;
     }
     return left;
 }
@@ -121,84 +121,85 @@ struct kap_expr *tick_last_operand(struct kap_expr *e)
 }
 
 /* Behind these the lexer expects no operator, unless a parenthesis closes between them. */
-static bool takes_operator(struct kap_expr *e)
+static bool can_precede_operator(struct kap_expr *e)
 {
     e = tick_last_operand(e);
     return e->parens || !(e->kind == KAP_EXPR_STAR || (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_REGEX));
 }
 
-static struct kap_expr *parenthesised(struct tick_parser *p)
+static struct kap_expr *parse_parenthesised(struct tick_parser *p)
 {
     tick_next(p);
     const struct kap_comment *comment = tick_take_comment(p);
-    struct kap_expr *e = tick_operation(p);
+    struct kap_expr *e = tick_parse_operation(p);
     if (!e)
         return NULL;
     e->comment = kap_comment_join(p->arena, comment, e->comment);
     if (!tick_expect(p, KAP_TOKEN_RPAREN))
         return NULL;
-    if (e->kind == KAP_EXPR_BINARY || (is_operator(tick_peek(p)) && !takes_operator(e)))
+    if (e->kind == KAP_EXPR_BINARY || (is_operator(tick_peek(p)) && !can_precede_operator(e)))
         e->parens = true;
     return e;
 }
 
-static struct kap_expr *unary(struct tick_parser *p)
+static struct kap_expr *parse_unary(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_UNARY, &t);
     e->op = t.type == KAP_TOKEN_NOT ? KAP_OP_NOT : KAP_OP_NEG;
     e->comment = tick_take_comment(p);
-    e->left = primary(p);
+    e->left = parse_primary(p);
     if (!e->left)
         return NULL;
     e->depth = e->left->depth + 1;
     return tick_check_depth(p, e);
 }
 
-static struct kap_expr *primary_unlimited(struct tick_parser *p)
+static struct kap_expr *parse_primary_unchecked(struct tick_parser *p)
 {
     const struct kap_tick_token *t = tick_peek(p);
     switch (t->type) {
-    case KAP_TOKEN_LPAREN: return parenthesised(p);
-    case KAP_TOKEN_NUMBER: return tick_number(p);
-    case KAP_TOKEN_STRING: return tick_string(p);
+    case KAP_TOKEN_LPAREN: return parse_parenthesised(p);
+    case KAP_TOKEN_NUMBER: return tick_parse_number(p);
+    case KAP_TOKEN_STRING: return tick_parse_string(p);
     case KAP_TOKEN_TRUE:
-    case KAP_TOKEN_FALSE: return tick_boolean(p);
-    case KAP_TOKEN_DURATION: return tick_duration(p);
-    case KAP_TOKEN_REGEX: return tick_regex(p);
-    case KAP_TOKEN_STAR: return tick_star(p);
-    case KAP_TOKEN_REFERENCE: return tick_reference(p);
+    case KAP_TOKEN_FALSE: return tick_parse_boolean(p);
+    case KAP_TOKEN_DURATION: return tick_parse_duration(p);
+    case KAP_TOKEN_REGEX: return tick_parse_regex(p);
+    case KAP_TOKEN_STAR: return tick_parse_star(p);
+    case KAP_TOKEN_REFERENCE: return tick_parse_reference(p);
     case KAP_TOKEN_IDENT:
-        return tick_peek_at(p, 1)->type == KAP_TOKEN_LPAREN ? call(p, tick_operation) : tick_identifier(p);
-    case KAP_TOKEN_NOT: return unary(p);
+        return tick_peek_at(p, 1)->type == KAP_TOKEN_LPAREN ? parse_call(p, tick_parse_operation)
+                                                            : tick_parse_identifier(p);
+    case KAP_TOKEN_NOT: return parse_unary(p);
     case KAP_TOKEN_OPERATOR:
         if (t->op == KAP_OP_SUB)
-            return unary(p);
+            return parse_unary(p);
         break;
     default: break;
     }
-    return tick_unexpected(
+    return tick_fail_unexpected(
         p, tick_peek(p),
         "\"number\",\"string\",\"duration\",\"identifier\",\"TRUE\",\"FALSE\",\"==\",\"(\",\"-\",\"!\"");
 }
 
-static struct kap_expr *primary(struct tick_parser *p)
+static struct kap_expr *parse_primary(struct tick_parser *p)
 {
     if (++p->nesting > KAP_TICK_NESTING)
-        return tick_too_deep(p, tick_peek(p), KAP_TICK_NESTING);
-    struct kap_expr *e = primary_unlimited(p);
+        return tick_fail_too_deep(p, tick_peek(p), KAP_TICK_NESTING);
+    struct kap_expr *e = parse_primary_unchecked(p);
     p->nesting--;
     return e;
 }
 
-struct kap_expr *tick_operation(struct tick_parser *p)
+struct kap_expr *tick_parse_operation(struct tick_parser *p)
 {
-    return climb(p, primary(p), 0);
+    return parse_operators(p, parse_primary(p), 0);
 }
 
 /* ---- chains ---- */
 
-static struct kap_expr *chain(struct tick_parser *p, struct kap_expr *left)
+static struct kap_expr *parse_chain(struct tick_parser *p, struct kap_expr *left)
 {
     while (left) {
         const enum kap_token_type type = tick_peek(p)->type;
@@ -212,7 +213,7 @@ static struct kap_expr *chain(struct tick_parser *p, struct kap_expr *left)
         e->left = left;
         const bool is_call = type == KAP_TOKEN_PIPE ||
                              (tick_peek(p)->type == KAP_TOKEN_IDENT && tick_peek_at(p, 1)->type == KAP_TOKEN_LPAREN);
-        e->right = is_call ? call(p, tick_expression) : tick_identifier(p);
+        e->right = is_call ? parse_call(p, tick_parse_expression) : tick_parse_identifier(p);
         if (!e->right)
             return NULL;
         /* The left side of a chain is walked in a loop, so it adds no depth. */
@@ -222,7 +223,7 @@ static struct kap_expr *chain(struct tick_parser *p, struct kap_expr *left)
     return left;
 }
 
-const struct kap_expr **kap_tick_links(const struct kap_expr *chain, size_t *n)
+const struct kap_expr **kap_tick_list_links(const struct kap_expr *chain, size_t *n)
 {
     *n = 0;
     for (const struct kap_expr *e = chain; e->kind == KAP_EXPR_CHAIN; e = e->left)
@@ -233,39 +234,39 @@ const struct kap_expr **kap_tick_links(const struct kap_expr *chain, size_t *n)
     return links;
 }
 
-static bool goes_on(enum kap_token_type type)
+static bool is_chain_or_statement_next(enum kap_token_type type)
 {
     return type == KAP_TOKEN_DOT || type == KAP_TOKEN_PIPE || type == KAP_TOKEN_AT || type == KAP_TOKEN_VAR ||
            type == KAP_TOKEN_IDENT;
 }
 
-static struct kap_expr *lambda(struct tick_parser *p)
+static struct kap_expr *parse_lambda(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LAMBDA, &t);
     e->comment = tick_take_comment(p);
-    e->left = tick_operation(p);
+    e->left = tick_parse_operation(p);
     if (!e->left)
         return NULL;
     e->depth = e->left->depth + 1;
     return tick_check_depth(p, e);
 }
 
-struct kap_expr *tick_expression(struct tick_parser *p)
+struct kap_expr *tick_parse_expression(struct tick_parser *p)
 {
     switch (tick_peek(p)->type) {
-    case KAP_TOKEN_LAMBDA: return lambda(p);
-    case KAP_TOKEN_LBRACKET: return list(p);
+    case KAP_TOKEN_LAMBDA: return parse_lambda(p);
+    case KAP_TOKEN_LBRACKET: return parse_list(p);
     case KAP_TOKEN_IDENT: break;
-    default: return tick_operation(p);
+    default: return tick_parse_operation(p);
     }
     const enum kap_token_type second = tick_peek_at(p, 1)->type;
-    if (goes_on(second))
-        return chain(p, tick_identifier(p));
+    if (is_chain_or_statement_next(second))
+        return parse_chain(p, tick_parse_identifier(p));
     if (second != KAP_TOKEN_LPAREN)
-        return tick_operation(p);
-    struct kap_expr *e = call(p, tick_expression);
+        return tick_parse_operation(p);
+    struct kap_expr *e = parse_call(p, tick_parse_expression);
     if (!e)
         return NULL;
-    return goes_on(tick_peek(p)->type) ? chain(p, e) : climb(p, e, 0);
+    return is_chain_or_statement_next(tick_peek(p)->type) ? parse_chain(p, e) : parse_operators(p, e, 0);
 }

@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "lang/tick/ast.h"
 
-#define STEP 4 /* of indentation */
+#define INDENT_STEP 4 /* of indentation */
 
 static void add_indent(struct kap_buf *b, int indent)
 {
@@ -40,7 +40,7 @@ static void add_call(struct kap_buf *b, const struct kap_expr *e, int indent)
             kap_buf_adds(b, e->multi_line ? "," : ", ");
         if (e->multi_line)
             kap_buf_addc(b, '\n');
-        kap_tick_format_expr(b, e->args[i], indent + STEP, e->multi_line);
+        kap_tick_format_expr(b, e->args[i], indent + INDENT_STEP, e->multi_line);
     }
     if (e->multi_line) {
         kap_buf_addc(b, '\n');
@@ -64,7 +64,7 @@ static void add_binary(struct kap_buf *b, const struct kap_expr *e, int indent)
 {
     if (e->parens) {
         kap_buf_addc(b, '(');
-        indent += STEP;
+        indent += INDENT_STEP;
     }
     kap_tick_format_expr(b, e->left, indent, false);
     kap_buf_addf(b, " %s%c", kap_op_text(e->op), e->multi_line ? '\n' : ' ');
@@ -76,16 +76,16 @@ static void add_binary(struct kap_buf *b, const struct kap_expr *e, int indent)
 static void add_chain(struct kap_buf *b, const struct kap_expr *e, int indent, bool on_new_line)
 {
     size_t n;
-    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_links(e, &n);
+    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_list_links(e, &n);
     kap_tick_format_expr(b, links[0]->left, indent, on_new_line);
     for (size_t i = 0; i < n; i++) {
-        const int in = indent + (links[i]->op == KAP_OP_DOT ? 2 * STEP : STEP);
+        const int link_indent = indent + (links[i]->op == KAP_OP_DOT ? 2 * INDENT_STEP : INDENT_STEP);
         kap_buf_addc(b, '\n');
         if (links[i]->comment)
-            add_comment(b, links[i]->comment, in, true);
-        add_indent(b, in);
+            add_comment(b, links[i]->comment, link_indent, true);
+        add_indent(b, link_indent);
         kap_buf_adds(b, kap_op_text(links[i]->op));
-        kap_tick_format_expr(b, links[i]->right, in, false);
+        kap_tick_format_expr(b, links[i]->right, link_indent, false);
     }
 }
 
@@ -99,8 +99,8 @@ void kap_tick_format_expr(struct kap_buf *b, const struct kap_expr *e, int inden
         add_comment(b, e->comment, indent, on_new_line);
     if (e->comment || on_new_line)
         add_indent(b, indent);
-    const bool guarded = e->parens && e->kind != KAP_EXPR_BINARY; /* against the statement next to it */
-    if (guarded)
+    const bool needs_parens = e->parens && e->kind != KAP_EXPR_BINARY; /* against the statement next to it */
+    if (needs_parens)
         kap_buf_addc(b, '(');
     switch (e->kind) {
     case KAP_EXPR_LITERAL:
@@ -120,7 +120,7 @@ void kap_tick_format_expr(struct kap_buf *b, const struct kap_expr *e, int inden
     case KAP_EXPR_LIST: add_list(b, e, indent); break;
     case KAP_EXPR_CHAIN: break;
     }
-    if (guarded)
+    if (needs_parens)
         kap_buf_addc(b, ')');
 }
 

@@ -11,8 +11,8 @@
 
 void kap_lexer_init(struct kap_lexer *l, struct kap_str text, struct kap_arena *arena)
 {
-    const size_t mark = kap_utf8_mark(text);
-    *l = (struct kap_lexer){ .text = kap_strn(text.p + mark, text.n - mark), .line = 1, .arena = arena };
+    const size_t bom_bytes = kap_utf8_bom_length(text);
+    *l = (struct kap_lexer){ .text = kap_strn(text.p + bom_bytes, text.n - bom_bytes), .line = 1, .arena = arena };
 }
 
 const char *kap_token_name(enum kap_token_type type, enum kap_op op)
@@ -101,7 +101,7 @@ static bool continues_word(uint32_t r)
 
 /* ---- tokens ---- */
 
-static void step(struct kap_lexer *l, size_t width)
+static void advance_lexer(struct kap_lexer *l, size_t width)
 {
     for (size_t end = l->pos + width; l->pos < end; l->pos++) {
         if (l->text.p[l->pos] == '\n') {
@@ -111,7 +111,7 @@ static void step(struct kap_lexer *l, size_t width)
     }
 }
 
-static struct kap_tick_token start(const struct kap_lexer *l)
+static struct kap_tick_token begin_token(const struct kap_lexer *l)
 {
     return (struct kap_tick_token){ .pos = l->pos, .line = l->line, .character = (int)(l->pos - l->line_start) + 1 };
 }
@@ -120,7 +120,7 @@ static struct kap_tick_token emit(struct kap_lexer *l, struct kap_tick_token t, 
 {
     t.type = type;
     t.text = kap_strn(l->text.p + t.pos, end - t.pos);
-    step(l, end - l->pos);
+    advance_lexer(l, end - l->pos);
     /* After "lambda:" and other keywords as well: the reference takes a slash there for a division. */
     l->after_operand = type == KAP_TOKEN_RPAREN || type == KAP_TOKEN_LAMBDA || type == KAP_TOKEN_IDENT ||
                        type == KAP_TOKEN_NUMBER || type == KAP_TOKEN_DURATION || type == KAP_TOKEN_REFERENCE ||
@@ -134,7 +134,7 @@ static struct kap_tick_token emit_op(struct kap_lexer *l, struct kap_tick_token 
     return emit(l, t, KAP_TOKEN_OPERATOR, t.pos + width);
 }
 
-static struct kap_tick_token fail(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
+static struct kap_tick_token emit_error(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     l->done = true;
     t.type = KAP_TOKEN_ERROR;
@@ -142,7 +142,7 @@ static struct kap_tick_token fail(struct kap_lexer *l, struct kap_tick_token t, 
     return t;
 }
 
-static struct kap_tick_token unknown(struct kap_lexer *l, struct kap_tick_token t, uint32_t r)
+static struct kap_tick_token emit_unknown_char(struct kap_lexer *l, struct kap_tick_token t, uint32_t r)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     char utf8[4];
@@ -157,16 +157,16 @@ static struct kap_tick_token unknown(struct kap_lexer *l, struct kap_tick_token 
     const char *what = kap_text_look_alike(r);
     if (what)
         kap_buf_addf(&b, " (U+%04X, %s)", (unsigned)r, what);
-    return fail(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
+    return emit_error(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
 }
 
 /* A text that begins with one kind of quotation mark and ends with another was pasted from a page. */
-static struct kap_tick_token unterminated(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
+static struct kap_tick_token emit_unterminated(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_adds(&b, reason);
     kap_text_explain_line(l->text, (size_t)t.line, &b);
-    return fail(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
+    return emit_error(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
 }
 
 static struct kap_tick_token lex_word(struct kap_lexer *l, struct kap_tick_token t)
@@ -214,16 +214,16 @@ static size_t unit_width(const struct kap_lexer *l, size_t pos)
 
 static struct kap_tick_token lex_number(struct kap_lexer *l, struct kap_tick_token t)
 {
-    bool point = false;
+    bool has_decimal_point = false;
     size_t end = l->pos;
     for (; is_digit(byte_at(l, end)) || byte_at(l, end) == '.'; end++) {
         if (byte_at(l, end) != '.')
             continue;
-        if (point)
-            return fail(l, t, "multiple decimals in number");
-        point = true;
+        if (has_decimal_point)
+            return emit_error(l, t, "multiple decimals in number");
+        has_decimal_point = true;
     }
-    const size_t unit = point ? 0 : unit_width(l, end);
+    const size_t unit = has_decimal_point ? 0 : unit_width(l, end);
     return emit(l, t, unit ? KAP_TOKEN_DURATION : KAP_TOKEN_NUMBER, end + unit);
 }
 
@@ -237,7 +237,7 @@ static struct kap_tick_token lex_quoted(struct kap_lexer *l, struct kap_tick_tok
         if (l->text.p[end] == '\\' && byte_at(l, end + 1) == (uint8_t)quote)
             end++;
     }
-    return unterminated(l, t, reason);
+    return emit_unterminated(l, t, reason);
 }
 
 static struct kap_tick_token lex_string(struct kap_lexer *l, struct kap_tick_token t)
@@ -248,7 +248,7 @@ static struct kap_tick_token lex_string(struct kap_lexer *l, struct kap_tick_tok
         return lex_quoted(l, t, '\'', KAP_TOKEN_STRING, "unterminated string");
     const char *close = memmem(rest + 3, n - 3, "'''", 3);
     if (!close)
-        return unterminated(l, t, "unterminated string");
+        return emit_unterminated(l, t, "unterminated string");
     return emit(l, t, KAP_TOKEN_STRING, l->pos + (size_t)(close - rest) + 3);
 }
 
@@ -278,7 +278,7 @@ static bool lex_operator(struct kap_lexer *l, struct kap_tick_token *t, uint8_t 
     }
 }
 
-static bool lex_sign(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
+static bool lex_punctuation(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
 {
     enum kap_token_type type = KAP_TOKEN_ERROR;
     switch (c) {
@@ -323,7 +323,7 @@ static void lex_comment_line(struct kap_lexer *l, struct lines *lines)
     if (line.n > 0 && line.p[0] == ' ') /* one space of margin; what is indented beyond it stays so */
         line = kap_strn(line.p + 1, line.n - 1);
     add_line(lines, line);
-    step(l, n);
+    advance_lexer(l, n);
 }
 
 /* Skips white space and gathers the comments in it. */
@@ -341,7 +341,7 @@ static const struct kap_comment *lex_space(struct kap_lexer *l)
             newlines = 0;
         } else if (is_space(r)) {
             newlines += r == '\n';
-            step(l, width);
+            advance_lexer(l, width);
         } else {
             break;
         }
@@ -372,9 +372,9 @@ const struct kap_comment *kap_comment_join(struct kap_arena *arena, const struct
 struct kap_tick_token kap_lexer_next(struct kap_lexer *l)
 {
     if (l->done)
-        return fail(l, start(l), "");
+        return emit_error(l, begin_token(l), "");
     const struct kap_comment *comment = lex_space(l);
-    struct kap_tick_token t = start(l);
+    struct kap_tick_token t = begin_token(l);
     t.comment = comment;
     size_t width = 0;
     const uint32_t r = rune_at(l, l->pos, &width);
@@ -396,7 +396,7 @@ struct kap_tick_token kap_lexer_next(struct kap_lexer *l)
         return lex_string(l, t);
     if (c == '/')
         return lex_quoted(l, t, '/', KAP_TOKEN_REGEX, "unterminated regex");
-    if (lex_sign(l, &t, c))
+    if (lex_punctuation(l, &t, c))
         return t;
-    return unknown(l, t, r);
+    return emit_unknown_char(l, t, r);
 }

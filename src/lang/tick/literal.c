@@ -5,7 +5,7 @@
 #include "base/mem.h"
 
 /* Text between quotes with the escapes of that quote undone. */
-static struct kap_str unquote(struct tick_parser *p, struct kap_str s, char quote)
+static struct kap_str unescape_quote(struct tick_parser *p, struct kap_str s, char quote)
 {
     if (!memchr(s.p, '\\', s.n))
         return s;
@@ -20,12 +20,12 @@ static struct kap_str unquote(struct tick_parser *p, struct kap_str s, char quot
     return kap_strn(out, n);
 }
 
-static struct kap_str inner(const struct kap_tick_token *t, size_t quotes)
+static struct kap_str strip_quotes(const struct kap_tick_token *t, size_t quotes)
 {
     return kap_strn(t->text.p + quotes, t->text.n - 2 * quotes);
 }
 
-static bool octal(struct kap_str s, int64_t *ret)
+static bool parse_octal(struct kap_str s, int64_t *ret)
 {
     int64_t v = 0;
     for (size_t i = 0; i < s.n; i++) {
@@ -37,7 +37,7 @@ static bool octal(struct kap_str s, int64_t *ret)
     return true;
 }
 
-struct kap_expr *tick_number(struct tick_parser *p)
+struct kap_expr *tick_parse_number(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
@@ -50,15 +50,15 @@ struct kap_expr *tick_number(struct tick_parser *p)
         e->value = kap_value_f(f);
     } else {
         int64_t i = 0;
-        ok = t.text.p[0] == '0' && t.text.n > 1 ? octal(t.text, &i) : kap_str_to_i64(t.text, &i);
+        ok = t.text.p[0] == '0' && t.text.n > 1 ? parse_octal(t.text, &i) : kap_str_to_i64(t.text, &i);
         e->value = kap_value_i(i);
     }
     if (ok)
         return e;
-    return tick_failed(p, kap_fail(p->err, KAP_EINVAL, "illegal number syntax: \"%.*s\"", KAP_STR_ARG(t.text)));
+    return tick_fail(p, kap_fail(p->err, KAP_EINVAL, "illegal number syntax: \"%.*s\"", KAP_STR_ARG(t.text)));
 }
 
-struct kap_expr *tick_duration(struct tick_parser *p)
+struct kap_expr *tick_parse_duration(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
@@ -67,43 +67,43 @@ struct kap_expr *tick_duration(struct tick_parser *p)
     int64_t ns = 0;
     const enum kap_status st = kap_duration_parse_influx(t.text, &ns, p->err);
     if (st != KAP_OK)
-        return tick_failed(p, st);
+        return tick_fail(p, st);
     e->value = kap_value_dur(ns);
     return e;
 }
 
-struct kap_expr *tick_string(struct tick_parser *p)
+struct kap_expr *tick_parse_string(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
     if (t.text.n >= 6 && memcmp(t.text.p, "'''", 3) == 0) {
         e->quote = KAP_QUOTE_TRIPLE;
-        e->value = kap_value_s(inner(&t, 3));
+        e->value = kap_value_s(strip_quotes(&t, 3));
     } else {
-        e->value = kap_value_s(unquote(p, inner(&t, 1), '\''));
+        e->value = kap_value_s(unescape_quote(p, strip_quotes(&t, 1), '\''));
     }
     return e;
 }
 
-struct kap_expr *tick_regex(struct tick_parser *p)
+struct kap_expr *tick_parse_regex(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
     e->comment = tick_take_comment(p);
-    e->text = inner(&t, 1);
-    e->regex = unquote(p, e->text, '/');
+    e->text = strip_quotes(&t, 1);
+    e->regex = unescape_quote(p, e->text, '/');
     struct kap_regex *re = NULL;
     const enum kap_status st = kap_regex_new(e->regex, &re, p->err);
     if (st != KAP_OK)
-        return tick_failed(p, st);
+        return tick_fail(p, st);
     KAP_GROW(p->regexes->v, p->regexes->cap, p->regexes->n + 1);
     p->regexes->v[p->regexes->n++] = re;
     e->value = (struct kap_value){ .type = KAP_REGEX, .re = re };
     return e;
 }
 
-struct kap_expr *tick_boolean(struct tick_parser *p)
+struct kap_expr *tick_parse_boolean(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_LITERAL, &t);
@@ -112,7 +112,7 @@ struct kap_expr *tick_boolean(struct tick_parser *p)
     return e;
 }
 
-struct kap_expr *tick_star(struct tick_parser *p)
+struct kap_expr *tick_parse_star(struct tick_parser *p)
 {
     const struct kap_tick_token t = tick_next(p);
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_STAR, &t);
@@ -120,17 +120,17 @@ struct kap_expr *tick_star(struct tick_parser *p)
     return e;
 }
 
-struct kap_expr *tick_reference(struct tick_parser *p)
+struct kap_expr *tick_parse_reference(struct tick_parser *p)
 {
     if (!tick_expect(p, KAP_TOKEN_REFERENCE))
         return NULL;
     struct kap_expr *e = tick_new_expr(p, KAP_EXPR_REFERENCE, &p->last);
-    e->name = unquote(p, inner(&p->last, 1), '"');
+    e->name = unescape_quote(p, strip_quotes(&p->last, 1), '"');
     e->comment = tick_take_comment(p);
     return e;
 }
 
-struct kap_expr *tick_identifier(struct tick_parser *p)
+struct kap_expr *tick_parse_identifier(struct tick_parser *p)
 {
     if (!tick_expect(p, KAP_TOKEN_IDENT))
         return NULL;

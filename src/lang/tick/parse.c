@@ -3,11 +3,11 @@
 
 #include "base/mem.h"
 
-static bool declaration(struct tick_parser *p, struct kap_tick_stmt *s)
+static bool parse_declaration(struct tick_parser *p, struct kap_tick_stmt *s)
 {
     tick_next(p);
     s->comment = tick_take_comment(p);
-    const struct kap_expr *name = tick_identifier(p);
+    const struct kap_expr *name = tick_parse_identifier(p);
     if (!name)
         return false;
     s->name = name->name;
@@ -15,10 +15,10 @@ static bool declaration(struct tick_parser *p, struct kap_tick_stmt *s)
     if (tick_peek(p)->type == KAP_TOKEN_ASSIGN) {
         tick_next(p);
         s->kind = KAP_TICK_VAR;
-        s->expr = tick_expression(p);
+        s->expr = tick_parse_expression(p);
         return s->expr != NULL;
     }
-    const struct kap_expr *type = tick_identifier(p);
+    const struct kap_expr *type = tick_parse_identifier(p);
     if (!type)
         return false;
     s->kind = KAP_TICK_TYPED;
@@ -27,15 +27,15 @@ static bool declaration(struct tick_parser *p, struct kap_tick_stmt *s)
     return true;
 }
 
-static bool dbrp(struct tick_parser *p, struct kap_tick_stmt *s)
+static bool parse_dbrp(struct tick_parser *p, struct kap_tick_stmt *s)
 {
     tick_next(p);
     s->kind = KAP_TICK_DBRP;
     s->comment = tick_take_comment(p);
-    const struct kap_expr *db = tick_reference(p);
+    const struct kap_expr *db = tick_parse_reference(p);
     if (!db || !tick_expect(p, KAP_TOKEN_DOT))
         return false;
-    const struct kap_expr *rp = tick_reference(p);
+    const struct kap_expr *rp = tick_parse_reference(p);
     if (!rp)
         return false;
     s->dbrp = (struct kap_dbrp){ db->name, rp->name };
@@ -45,7 +45,7 @@ static bool dbrp(struct tick_parser *p, struct kap_tick_stmt *s)
 
 /* Statements have no end mark. "5 (-3)" are two, which the formatter must not print as "5 -3", nor "(a) (b +
  * c)" as a call of a: operands at the border keep their parentheses. */
-static void guard(const struct kap_tick_stmt *before, struct kap_expr *e)
+static void keep_border_parens(const struct kap_tick_stmt *before, struct kap_expr *e)
 {
     const bool takes_operators = before->expr && before->expr->kind != KAP_EXPR_CHAIN &&
                                  before->expr->kind != KAP_EXPR_LIST;
@@ -61,14 +61,14 @@ static void guard(const struct kap_tick_stmt *before, struct kap_expr *e)
         end->parens = true;
 }
 
-static bool statement(struct tick_parser *p, struct kap_tick_stmt *s)
+static bool parse_statement(struct tick_parser *p, struct kap_tick_stmt *s)
 {
     switch (tick_peek(p)->type) {
-    case KAP_TOKEN_VAR: return declaration(p, s);
-    case KAP_TOKEN_DBRP: return dbrp(p, s);
+    case KAP_TOKEN_VAR: return parse_declaration(p, s);
+    case KAP_TOKEN_DBRP: return parse_dbrp(p, s);
     default:
         s->kind = KAP_TICK_EXPR;
-        s->expr = tick_expression(p);
+        s->expr = tick_parse_expression(p);
         return s->expr != NULL;
     }
 }
@@ -79,14 +79,14 @@ static void add_stmt(struct kap_tick_script *s, const struct kap_tick_stmt *stmt
     s->stmts[s->nstmts++] = *stmt;
 }
 
-static bool program(struct tick_parser *p, struct kap_tick_script *s)
+static bool parse_script(struct tick_parser *p, struct kap_tick_script *s)
 {
     while (tick_peek(p)->type != KAP_TOKEN_EOF) {
         struct kap_tick_stmt stmt = { 0 };
-        if (!statement(p, &stmt))
+        if (!parse_statement(p, &stmt))
             return false;
         if (stmt.kind == KAP_TICK_EXPR && s->nstmts > 0)
-            guard(&s->stmts[s->nstmts - 1], stmt.expr);
+            keep_border_parens(&s->stmts[s->nstmts - 1], stmt.expr);
         add_stmt(s, &stmt);
         s->ndbrps += stmt.kind == KAP_TICK_DBRP;
     }
@@ -121,7 +121,7 @@ enum kap_status kap_tick_parse(struct kap_str text, struct kap_tick_script **ret
     s->arena = kap_arena_new();
     struct tick_parser p;
     tick_parser_init(&p, kap_arena_str(s->arena, text), s->arena, &s->regexes, err ? err : &scratch);
-    if (!program(&p, s)) {
+    if (!parse_script(&p, s)) {
         kap_tick_script_free(s);
         return p.status;
     }
@@ -150,7 +150,7 @@ enum kap_status kap_tick_lambda_parse(struct kap_str text, struct kap_tick_lambd
     l->arena = kap_arena_new();
     struct tick_parser p;
     tick_parser_init(&p, kap_arena_str(l->arena, text), l->arena, &l->regexes, err ? err : &scratch);
-    l->expr = tick_operation(&p);
+    l->expr = tick_parse_operation(&p);
     if (!l->expr || !tick_expect(&p, KAP_TOKEN_EOF)) {
         kap_tick_lambda_free(l);
         return p.status;

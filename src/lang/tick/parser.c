@@ -19,9 +19,9 @@ void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_are
 
 const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k)
 {
-    while (p->nlook <= k)
-        p->look[p->nlook++] = kap_lexer_next(&p->lexer);
-    return &p->look[k];
+    while (p->nlookahead <= k)
+        p->lookahead[p->nlookahead++] = kap_lexer_next(&p->lexer);
+    return &p->lookahead[k];
 }
 
 const struct kap_tick_token *tick_peek(struct tick_parser *p)
@@ -33,11 +33,11 @@ const struct kap_tick_token *tick_peek(struct tick_parser *p)
 struct kap_tick_token tick_next(struct tick_parser *p)
 {
     (void)tick_peek(p);
-    const struct kap_comment *left = p->last.comment;
-    p->last = p->look[0];
-    p->look[0] = p->look[1];
-    p->nlook--;
-    p->last.comment = kap_comment_join(p->arena, left, p->last.comment);
+    const struct kap_comment *untaken = p->last.comment;
+    p->last = p->lookahead[0];
+    p->lookahead[0] = p->lookahead[1];
+    p->nlookahead--;
+    p->last.comment = kap_comment_join(p->arena, untaken, p->last.comment);
     return p->last;
 }
 
@@ -51,7 +51,7 @@ const struct kap_comment *tick_take_comment(struct tick_parser *p)
 /* ---- failures ---- */
 
 /* The line around a place, as far as messages quote it. */
-static struct kap_str around(struct kap_str text, size_t at)
+static struct kap_str get_text_around(struct kap_str text, size_t at)
 {
     size_t from = at > QUOTE_BYTES ? at - QUOTE_BYTES : 0;
     const char *newline = memrchr(text.p + from, '\n', at - from);
@@ -64,18 +64,18 @@ static struct kap_str around(struct kap_str text, size_t at)
     return newline ? kap_strn(near.p, (size_t)(newline - near.p)) : near;
 }
 
-void *tick_unexpected(struct tick_parser *p, const struct kap_tick_token *t, const char *expected)
+void *tick_fail_unexpected(struct tick_parser *p, const struct kap_tick_token *t, const char *expected)
 {
     if (p->status != KAP_OK)
         return NULL;
-    const struct kap_str near = around(p->text, t->pos);
+    const struct kap_str near = get_text_around(p->text, t->pos);
     const struct kap_str name = t->type == KAP_TOKEN_ERROR ? t->text : kap_str(kap_token_name(t->type, t->op));
     p->status = kap_fail(p->err, KAP_EINVAL, "parser: unexpected %.*s line %d char %d in \"%.*s\". expected: %s",
                          KAP_STR_ARG(name), t->line, t->character, KAP_STR_ARG(near), expected);
     return NULL;
 }
 
-void *tick_failed(struct tick_parser *p, enum kap_status status)
+void *tick_fail(struct tick_parser *p, enum kap_status status)
 {
     if (p->status == KAP_OK) {
         p->status = status;
@@ -84,10 +84,10 @@ void *tick_failed(struct tick_parser *p, enum kap_status status)
     return NULL;
 }
 
-void *tick_too_deep(struct tick_parser *p, const struct kap_tick_token *t, int limit)
+void *tick_fail_too_deep(struct tick_parser *p, const struct kap_tick_token *t, int limit)
 {
-    return tick_failed(p, kap_fail(p->err, KAP_ELIMIT, "expression is nested more than %d levels deep line %d char %d",
-                                   limit, t->line, t->character));
+    return tick_fail(p, kap_fail(p->err, KAP_ELIMIT, "expression is nested more than %d levels deep line %d char %d",
+                                 limit, t->line, t->character));
 }
 
 bool tick_expect(struct tick_parser *p, enum kap_token_type type)
@@ -97,7 +97,7 @@ bool tick_expect(struct tick_parser *p, enum kap_token_type type)
         return true;
     char quoted[32];
     (void)snprintf(quoted, sizeof quoted, "\"%s\"", kap_token_name(type, KAP_OP_NONE));
-    tick_unexpected(p, &t, quoted);
+    tick_fail_unexpected(p, &t, quoted);
     return false;
 }
 
@@ -118,5 +118,5 @@ struct kap_expr *tick_check_depth(struct tick_parser *p, struct kap_expr *e)
     if (e->depth <= KAP_TICK_DEPTH)
         return e;
     const struct kap_tick_token at = { .line = e->line, .character = e->character };
-    return tick_too_deep(p, &at, KAP_TICK_DEPTH);
+    return tick_fail_too_deep(p, &at, KAP_TICK_DEPTH);
 }

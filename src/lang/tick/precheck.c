@@ -6,7 +6,7 @@
 #include "lang/tick/eval.h"
 
 /* A part that cannot work once the task runs, `found`: a warning, or an error in strict mode. */
-static enum kap_status cannot_work_at(struct eval *x, int line, int character, const struct kap_error *found)
+static enum kap_status report_mistake_at(struct eval *x, int line, int character, const struct kap_error *found)
 {
     if (x->opt->warn)
         x->opt->warn(x->opt->warn_ctx, line, character, found->msg);
@@ -17,9 +17,9 @@ static enum kap_status cannot_work_at(struct eval *x, int line, int character, c
     return kap_fail(x->err, found->status, "line %d char %d: %s", line, character, found->msg);
 }
 
-static enum kap_status cannot_work(struct eval *x, const struct kap_expr *at, const struct kap_error *found)
+static enum kap_status report_mistake(struct eval *x, const struct kap_expr *at, const struct kap_error *found)
 {
-    return cannot_work_at(x, at->line, at->character, found);
+    return report_mistake_at(x, at->line, at->character, found);
 }
 
 struct lambda_findings {
@@ -28,7 +28,7 @@ struct lambda_findings {
     enum kap_status st;
 };
 
-static void lambda_finding(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
+static void on_lambda_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
 {
     struct lambda_findings *f = ctx;
     struct kap_error err;
@@ -36,7 +36,7 @@ static void lambda_finding(void *ctx, const struct kap_expr *at, const char *mes
         return;
     f->n++;
     (void)kap_fail(&err, KAP_EINVAL, "%s%s%s", message, hint ? ", " : "", hint ? hint : "");
-    f->st = cannot_work(f->x, at, &err);
+    f->st = report_mistake(f->x, at, &err);
 }
 
 enum kap_status kap_precheck_lambda(struct eval *x, const struct kap_expr *e, const struct kap_expr *at)
@@ -46,20 +46,20 @@ enum kap_status kap_precheck_lambda(struct eval *x, const struct kap_expr *e, co
     struct kap_error err;
     if (!x->opt->warn && !x->opt->strict)
         return KAP_OK;
-    (void)kap_lambda_types(e, NULL, lambda_finding, &findings);
+    (void)kap_lambda_types(e, NULL, on_lambda_error, &findings);
     if (findings.n > 0)
         return findings.st;
     const enum kap_status st = kap_lambda_new(e, NULL, &l, &err);
     kap_lambda_free(l);
-    return st == KAP_OK ? KAP_OK : cannot_work(x, at, &err);
+    return st == KAP_OK ? KAP_OK : report_mistake(x, at, &err);
 }
 
-static void no_finding(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
+static void ignore_lambda_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
 {
 }
 
 /* The expression of `replicas` is a number, all others but those of eval and of UDFs are conditions. */
-static enum kap_status check_conditions(struct eval *x, const struct kap_bind_call *call)
+static enum kap_status check_result_types(struct eval *x, const struct kap_bind_call *call)
 {
     if ((!x->opt->warn && !x->opt->strict) || call->op == KAP_OP_AT ||
         (call->op == KAP_OP_PIPE && kap_bind_name_is(call->name, "eval")))
@@ -68,7 +68,8 @@ static enum kap_status check_conditions(struct eval *x, const struct kap_bind_ca
     const unsigned wanted = 1u << (is_number ? KAP_INT : KAP_BOOL);
     for (size_t i = 0; i < call->nargs; i++) {
         const struct kap_arg *a = &call->args[i];
-        const unsigned types = a->kind == KAP_ARG_LAMBDA ? kap_lambda_types(a->lambda, NULL, no_finding, NULL) : ~0u;
+        const unsigned types = a->kind == KAP_ARG_LAMBDA ? kap_lambda_types(a->lambda, NULL, ignore_lambda_error, NULL)
+                                                         : ~0u;
         if (types & wanted)
             continue;
         struct kap_error err;
@@ -76,7 +77,7 @@ static enum kap_status check_conditions(struct eval *x, const struct kap_bind_ca
         kap_lambda_types_text(&text, types);
         (void)kap_fail(&err, KAP_EINVAL, "the expression is %s, %s", text.p,
                        is_number ? "a number of replicas must be int" : "a condition must be boolean");
-        KAP_TRY(cannot_work(x, a->at ? a->at : a->lambda, &err));
+        KAP_TRY(report_mistake(x, a->at ? a->at : a->lambda, &err));
     }
     return KAP_OK;
 }
@@ -99,7 +100,7 @@ static enum kap_status check_template(struct eval *x, const struct kap_bind_call
     for (size_t i = 0; i < KAP_COUNT(templates); i++) {
         if (kap_str_is(call->name, templates[i].property) &&
             kap_template_check(templates[i].property, call->args[0].value.s, templates[i].flags, &err) != KAP_OK)
-            return cannot_work(x, call->args[0].at, &err);
+            return report_mistake(x, call->args[0].at, &err);
     }
     return KAP_OK;
 }
@@ -107,7 +108,7 @@ static enum kap_status check_template(struct eval *x, const struct kap_bind_call
 enum kap_status kap_precheck_call(struct eval *x, const struct kap_bind_call *call, const struct kap_bind_target *on)
 {
     KAP_TRY(check_template(x, call, on));
-    return check_conditions(x, call);
+    return check_result_types(x, call);
 }
 
 /* What nodes are sure to refuse when the task is enabled. The vars of a template have no values yet. */
@@ -119,7 +120,7 @@ enum kap_status kap_precheck_nodes(struct eval *x)
     for (size_t i = 0; i < x->graph->n; i++) {
         const struct kap_graph_node *node = x->graph->nodes[i];
         if (node->type->precheck && node->type->precheck(node, &found) != KAP_OK)
-            KAP_TRY(cannot_work_at(x, node->line, node->character, &found));
+            KAP_TRY(report_mistake_at(x, node->line, node->character, &found));
     }
     return KAP_OK;
 }

@@ -9,37 +9,37 @@
 
 struct search {
     const struct kap_registry *registry;
-    struct kap_map *vars;   /* names of secret vars */
-    struct kap_map *places; /* struct place of secret strings */
+    struct kap_map *vars;      /* names of secret vars */
+    struct kap_map *positions; /* struct position of secret strings */
 };
 
-struct place {
+struct position {
     int line, character;
 };
 
-static struct kap_str key_of(const struct place *p)
+static struct kap_str make_position_key(const struct position *p)
 {
     return kap_strn((const char *)p, sizeof *p);
 }
 
 /* Everything that the value of `e` is made of is secret. */
-static void mark(struct search *s, const struct kap_expr *e)
+static void mark_as_secret(struct search *s, const struct kap_expr *e)
 {
     for (; e && e->kind != KAP_EXPR_CHAIN; e = e->left) {
         if (e->kind == KAP_EXPR_LITERAL) {
-            (void)kap_map_put(s->places, key_of(&(struct place){ e->line, e->character }), s);
+            (void)kap_map_put(s->positions, make_position_key(&(struct position){ e->line, e->character }), s);
             return;
         }
         if (e->kind == KAP_EXPR_IDENTIFIER)
             (void)kap_map_put(s->vars, e->name, s->vars);
         for (size_t i = 0; i < e->nargs; i++)
-            mark(s, e->args[i]);
-        mark(s, e->right);
+            mark_as_secret(s, e->args[i]);
+        mark_as_secret(s, e->right);
     }
 }
 
 /* The index of the first secret argument of a property; SIZE_MAX: none. The first argument of a table is a key. */
-static size_t first_secret(const struct kap_prop *props, struct kap_str name)
+static size_t find_first_secret_arg(const struct kap_prop *props, struct kap_str name)
 {
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++)
         if (kap_prop_is_hidden(p) && p->name && kap_bind_name_is(name, p->name))
@@ -53,18 +53,18 @@ struct receiver {
     const struct kap_handler_type *handler;
 };
 
-static size_t first_secret_of_call(const struct search *s, struct receiver *on, struct kap_str name)
+static size_t find_first_secret_of_call(const struct search *s, struct receiver *on, struct kap_str name)
 {
     size_t first = SIZE_MAX;
     for (const struct kap_node_type *const *t = s->registry->nodes; *t; t++)
-        first = KAP_MIN(first, first_secret((*t)->props, name));
+        first = KAP_MIN(first, find_first_secret_arg((*t)->props, name));
     for (const struct kap_handler_type *const *t = s->registry->handlers; t && *t; t++) {
         if ((*t)->method && kap_bind_name_is(name, (*t)->method)) {
             *on = (struct receiver){ true, *t };
             return (*t)->first_sensitive_arg ? (*t)->first_sensitive_arg - 1 : SIZE_MAX;
         }
         if (!on->is_known || on->handler == *t)
-            first = KAP_MIN(first, first_secret((*t)->props, name));
+            first = KAP_MIN(first, find_first_secret_arg((*t)->props, name));
     }
     return first;
 }
@@ -75,18 +75,18 @@ static void search_chain(struct search *s, const struct kap_expr *chain)
     struct receiver on = { .is_known = false };
     if (!chain || chain->kind != KAP_EXPR_CHAIN)
         return;
-    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_links(chain, &n);
+    KAP_AUTO_FREE const struct kap_expr **links = kap_tick_list_links(chain, &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_expr *call = links[i]->right;
         if (links[i]->op != KAP_OP_DOT)
             on = (struct receiver){ .is_known = true };
-        const size_t first = links[i]->op == KAP_OP_DOT ? first_secret_of_call(s, &on, call->name) : SIZE_MAX;
+        const size_t first = links[i]->op == KAP_OP_DOT ? find_first_secret_of_call(s, &on, call->name) : SIZE_MAX;
         for (size_t k = 0; k < call->nargs; k++) {
             search_chain(s, call->args[k]);
             /* A list is expanded, so its later items may be arguments that are secret. */
             const bool may_be_list = call->args[k]->kind != KAP_EXPR_LITERAL && call->nargs <= first;
             if (first != SIZE_MAX && (k >= first || may_be_list))
-                mark(s, call->args[k]);
+                mark_as_secret(s, call->args[k]);
         }
     }
 }
@@ -98,7 +98,7 @@ static void search_script(struct search *s, const struct kap_tick_script *script
         const struct kap_tick_stmt *stmt = &script->stmts[i];
         search_chain(s, stmt->expr);
         if (stmt->kind == KAP_TICK_VAR && kap_map_get(s->vars, stmt->name))
-            mark(s, stmt->expr);
+            mark_as_secret(s, stmt->expr);
     }
 }
 
@@ -110,7 +110,7 @@ static void add_line_ends(struct kap_buf *out, struct kap_str text)
 }
 
 /* `places` NULL: all strings are secret. What follows an invalid token is left out. */
-static void write_hidden(struct kap_str text, const struct kap_map *places, struct kap_buf *out)
+static void write_hidden(struct kap_str text, const struct kap_map *positions, struct kap_buf *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_lexer lexer;
@@ -120,7 +120,7 @@ static void write_hidden(struct kap_str text, const struct kap_map *places, stru
     while ((t = kap_lexer_next(&lexer)).type != KAP_TOKEN_EOF && t.type != KAP_TOKEN_ERROR) {
         valid = t.pos + t.text.n;
         if (t.type != KAP_TOKEN_STRING ||
-            (places && !kap_map_get(places, key_of(&(struct place){ t.line, t.character }))))
+            (positions && !kap_map_get(positions, make_position_key(&(struct position){ t.line, t.character }))))
             continue;
         kap_buf_addn(out, text.p + from, t.pos - from);
         kap_buf_adds(out, "'" HIDDEN);
@@ -145,7 +145,7 @@ void kap_tick_hide_secrets(struct kap_str text, const struct kap_registry *regis
     }
     struct search s = { registry, vars, kap_map_new() };
     search_script(&s, script);
-    write_hidden(text, s.places, out);
-    kap_map_free(s.places);
+    write_hidden(text, s.positions, out);
+    kap_map_free(s.positions);
     kap_tick_script_free(script);
 }

@@ -139,11 +139,12 @@ struct kap_tick_value {
     int line, character; /* from 1, in bytes */
 };
 /* In the order of the script. The texts belong to the script and to `arena`. */
-size_t kap_tick_values(const struct kap_tick_script *s, struct kap_arena *arena, const struct kap_tick_value **ret);
+size_t kap_tick_find_values(const struct kap_tick_script *s, struct kap_arena *arena,
+                            const struct kap_tick_value **ret);
 
 /* All nodes, properties, handlers and functions that scripts may use, with a sentence about each:
  * {"nodes": [{"name", "arguments", "about", "properties": [..]}], "handlers": [..], "functions": [..]}. */
-void kap_tick_words(const struct kap_registry *registry, struct kap_json *j);
+void kap_tick_write_vocabulary(const struct kap_registry *registry, struct kap_json *j);
 
 extern const struct kap_deadman kap_deadman_default;
 

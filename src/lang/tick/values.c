@@ -25,22 +25,22 @@ static bool read_number(const struct kap_expr *e, struct kap_tick_value *ret)
     const struct kap_expr *literal = negative ? e->left : e;
     if (!is_number(literal))
         return false;
-    const size_t before = negative ? (size_t)(literal->character - e->character) : 0;
-    ret->text = kap_strn(literal->text.p - before, literal->text.n + before);
+    const size_t sign_bytes = negative ? (size_t)(literal->character - e->character) : 0;
+    ret->text = kap_strn(literal->text.p - sign_bytes, literal->text.n + sign_bytes);
     ret->type = literal->value.type;
     ret->line = e->line;
     ret->character = e->character;
     return true;
 }
 
-static void add(struct search *s, const struct kap_tick_value *value)
+static void add_value(struct search *s, const struct kap_tick_value *value)
 {
     KAP_GROW(s->v, s->cap, s->n + 1);
     s->v[s->n++] = *value;
 }
 
 /* The last paragraph of a comment, as one line. */
-static struct kap_str label_of(const struct kap_comment *c, struct kap_arena *arena)
+static struct kap_str make_label(const struct kap_comment *c, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; c && i < c->nlines; i++) {
@@ -76,11 +76,11 @@ static void search_condition(struct search *s, const struct kap_expr *e)
         bare.parens = false;
         kap_expr_format(&text, &bare);
         value.label = kap_arena_str(s->arena, kap_buf_str(&text));
-        add(s, &value);
+        add_value(s, &value);
     }
 }
 
-static const char *level_of(struct kap_str method)
+static const char *find_level_method(struct kap_str method)
 {
     static const char *const levels[] = { "info", "warn", "crit", "infoReset", "warnReset", "critReset" };
     for (size_t i = 0; i < KAP_COUNT(levels); i++)
@@ -92,25 +92,26 @@ static const char *level_of(struct kap_str method)
 static void search_chain(struct search *s, const struct kap_expr *chain)
 {
     size_t n;
-    const struct kap_expr **links = kap_tick_links(chain, &n);
+    const struct kap_expr **links = kap_tick_list_links(chain, &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_expr *call = links[i]->right;
-        s->level = call->kind == KAP_EXPR_CALL ? level_of(call->name) : NULL;
+        s->level = call->kind == KAP_EXPR_CALL ? find_level_method(call->name) : NULL;
         if (s->level && links[i]->op == KAP_OP_DOT && call->nargs == 1 && call->args[0]->kind == KAP_EXPR_LAMBDA)
             search_condition(s, call->args[0]->left);
     }
     kap_free(links);
 }
 
-size_t kap_tick_values(const struct kap_tick_script *script, struct kap_arena *arena, const struct kap_tick_value **ret)
+size_t kap_tick_find_values(const struct kap_tick_script *script, struct kap_arena *arena,
+                            const struct kap_tick_value **ret)
 {
     struct search s = { .arena = arena };
     for (size_t i = 0; i < script->nstmts; i++) {
         const struct kap_tick_stmt *stmt = &script->stmts[i];
         struct kap_tick_value value = { .name = stmt->name };
         if (stmt->kind == KAP_TICK_VAR && read_number(stmt->expr, &value)) {
-            value.label = label_of(stmt->comment, arena);
-            add(&s, &value);
+            value.label = make_label(stmt->comment, arena);
+            add_value(&s, &value);
         } else if (stmt->expr && stmt->expr->kind == KAP_EXPR_CHAIN) {
             search_chain(&s, stmt->expr);
         }

@@ -20,7 +20,7 @@ const char *kap_tick_type_name(enum kap_var_type t)
     return type_names[t].shown;
 }
 
-const char *kap_tick_type_declared(enum kap_var_type t)
+const char *kap_tick_type_keyword(enum kap_var_type t)
 {
     return type_names[t].json;
 }
@@ -65,7 +65,7 @@ void kap_tick_vars_done(struct kap_tick_vars *v)
     *v = (struct kap_tick_vars){ 0 };
 }
 
-static size_t position_of(const struct kap_tick_vars *v, struct kap_str name)
+static size_t find_lower_bound(const struct kap_tick_vars *v, struct kap_str name)
 {
     size_t lo = 0, hi = v->n;
     while (lo < hi) {
@@ -80,11 +80,11 @@ static size_t position_of(const struct kap_tick_vars *v, struct kap_str name)
 
 const struct kap_tick_var *kap_tick_vars_find(const struct kap_tick_vars *v, struct kap_str name)
 {
-    const size_t i = position_of(v, name);
+    const size_t i = find_lower_bound(v, name);
     return i < v->n && kap_str_eq(v->v[i].name, name) ? &v->v[i] : NULL;
 }
 
-int kap_tick_vars_by_name(const void *a, const void *b)
+int kap_tick_vars_compare_names(const void *a, const void *b)
 {
     return kap_str_cmp(((const struct kap_tick_var *)a)->name, ((const struct kap_tick_var *)b)->name);
 }
@@ -96,25 +96,25 @@ void kap_tick_vars_append(struct kap_tick_vars *vars, const struct kap_tick_var 
     vars->v[vars->n++] = *var;
 }
 
-static struct kap_str lambda_text(struct kap_arena *arena, const struct kap_expr *e)
+static struct kap_str format_lambda(struct kap_arena *arena, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_tick_format_expr(&text, e, 0, true);
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
-static void write_lambdas(struct kap_arena *arena, struct kap_tick_var *v)
+static void convert_lambdas_to_text(struct kap_arena *arena, struct kap_tick_var *v)
 {
     if (v->type == KAP_VAR_LAMBDA && v->has_value)
-        v->s = lambda_text(arena, v->lambda);
+        v->s = format_lambda(arena, v->lambda);
     for (size_t i = 0; v->type == KAP_VAR_LIST && i < v->list.n; i++)
-        write_lambdas(arena, &v->list.v[i]);
+        convert_lambdas_to_text(arena, &v->list.v[i]);
 }
 
-static int by_name_and_place(const void *a, const void *b)
+static int compare_name_and_address(const void *a, const void *b)
 {
     const struct kap_tick_var *const *x = a, *const *y = b;
-    const int order = kap_tick_vars_by_name(*x, *y);
+    const int order = kap_tick_vars_compare_names(*x, *y);
     return order ? order : (*x > *y) - (*x < *y);
 }
 
@@ -125,14 +125,14 @@ void kap_tick_vars_finish(struct kap_tick_vars *vars)
     for (size_t i = 0; i < vars->n; i++)
         sorted[i] = &vars->v[i];
     if (vars->n > 1)
-        qsort((void *)sorted, vars->n, sizeof *sorted, by_name_and_place);
+        qsort((void *)sorted, vars->n, sizeof *sorted, compare_name_and_address);
     for (size_t i = 0; i < vars->n; i++)
-        if (i + 1 == vars->n || kap_tick_vars_by_name(sorted[i], sorted[i + 1]) != 0)
+        if (i + 1 == vars->n || kap_tick_vars_compare_names(sorted[i], sorted[i + 1]) != 0)
             kap_tick_vars_append(&ordered, sorted[i]);
     kap_free(vars->v);
     *vars = ordered;
     for (size_t i = 0; i < vars->n; i++)
-        write_lambdas(vars->arena, &vars->v[i]);
+        convert_lambdas_to_text(vars->arena, &vars->v[i]);
 }
 
 static void set_value(struct kap_arena *arena, struct kap_tick_var *v, const struct kap_arg *a)
@@ -185,8 +185,8 @@ static void free_lambda(void *p)
     kap_tick_lambda_free(p);
 }
 
-static enum kap_status regex_value(struct kap_str pattern, struct kap_graph *g, struct kap_arg *ret,
-                                   struct kap_error *err)
+static enum kap_status make_regex_value(struct kap_str pattern, struct kap_graph *g, struct kap_arg *ret,
+                                        struct kap_error *err)
 {
     struct kap_regex *re = NULL;
     const enum kap_status st = kap_regex_new(pattern, &re, err);
@@ -199,8 +199,8 @@ static enum kap_status regex_value(struct kap_str pattern, struct kap_graph *g, 
     return KAP_OK;
 }
 
-static enum kap_status lambda_value(struct kap_str text, struct kap_graph *g, struct kap_arg *ret,
-                                    struct kap_error *err)
+static enum kap_status make_lambda_value(struct kap_str text, struct kap_graph *g, struct kap_arg *ret,
+                                         struct kap_error *err)
 {
     struct kap_tick_lambda *l = NULL;
     const enum kap_status st = kap_tick_lambda_parse(text, &l, err);
@@ -213,8 +213,8 @@ static enum kap_status lambda_value(struct kap_str text, struct kap_graph *g, st
     return KAP_OK;
 }
 
-static enum kap_status list_value(const struct kap_tick_var *v, struct kap_graph *g, struct kap_arg *ret,
-                                  struct kap_error *err)
+static enum kap_status make_list_value(const struct kap_tick_var *v, struct kap_graph *g, struct kap_arg *ret,
+                                       struct kap_error *err)
 {
     struct kap_arg *list = KAP_ARENA_ARRAY(g->draft, struct kap_arg, v->list.n + 1);
     for (size_t i = 0; i < v->list.n; i++)
@@ -237,9 +237,9 @@ enum kap_status kap_tick_var_value(const struct kap_tick_var *v, struct kap_grap
     case KAP_VAR_DURATION: value = kap_value_dur(v->i); break;
     case KAP_VAR_FLOAT: value = kap_value_f(v->f); break;
     case KAP_VAR_STRING: value = kap_value_s(kap_arena_str(g->draft, v->s)); break;
-    case KAP_VAR_REGEX: return regex_value(v->s, g, ret, err);
-    case KAP_VAR_LAMBDA: return lambda_value(v->s, g, ret, err);
-    case KAP_VAR_LIST: return list_value(v, g, ret, err);
+    case KAP_VAR_REGEX: return make_regex_value(v->s, g, ret, err);
+    case KAP_VAR_LAMBDA: return make_lambda_value(v->s, g, ret, err);
+    case KAP_VAR_LIST: return make_list_value(v, g, ret, err);
     default: *ret = (struct kap_arg){ .kind = KAP_ARG_STAR }; return KAP_OK;
     }
     *ret = (struct kap_arg){ .kind = KAP_ARG_VALUE, .value = value };
@@ -255,7 +255,7 @@ struct kap_arg kap_tick_zero_value(enum kap_var_type type, struct kap_graph *g)
     case KAP_VAR_DURATION: a.value = kap_value_dur(0); break;
     case KAP_VAR_FLOAT: a.value = kap_value_f(0); break;
     case KAP_VAR_STRING: a.value = kap_value_s(KAP_STR("")); break;
-    case KAP_VAR_REGEX: (void)regex_value(KAP_STR(""), g, &a, NULL); break;
+    case KAP_VAR_REGEX: (void)make_regex_value(KAP_STR(""), g, &a, NULL); break;
     case KAP_VAR_LAMBDA:
         a = (struct kap_arg){ .kind = KAP_ARG_LAMBDA, .lambda = kap_expr_literal(g->arena, kap_value_b(true)) };
         break;

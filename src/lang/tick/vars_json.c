@@ -5,14 +5,14 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
-#define LIST_DEPTH 16 /* of lists in lists */
+#define MAX_LIST_DEPTH 16 /* of lists in lists */
 
-static struct kap_str json_text(struct kap_arena *arena, const json_t *j)
+static struct kap_str copy_json_string(struct kap_arena *arena, const json_t *j)
 {
     return kap_arena_str(arena, kap_strn(json_string_value(j), json_string_length(j)));
 }
 
-static enum kap_status mismatch(const struct kap_tick_var *v, struct kap_error *err)
+static enum kap_status fail_undecodable(const struct kap_tick_var *v, struct kap_error *err)
 {
     static const char *const wants[] = {
         [KAP_VAR_INT] = "an int",
@@ -20,13 +20,13 @@ static enum kap_status mismatch(const struct kap_tick_var *v, struct kap_error *
         [KAP_VAR_DURATION] = "an int or a string",
         [KAP_VAR_LIST] = "a list of vars",
     };
-    return kap_fail(err, KAP_EINVAL, "type %s expects %s as value", kap_tick_type_declared(v->type), wants[v->type]);
+    return kap_fail(err, KAP_EINVAL, "type %s expects %s as value", kap_tick_type_keyword(v->type), wants[v->type]);
 }
 
 /* A text for something else, or something else for a text. */
-static enum kap_status misfit(const struct kap_tick_var *v, const json_t *value, struct kap_error *err)
+static enum kap_status fail_unsuitable_value(const struct kap_tick_var *v, const json_t *value, struct kap_error *err)
 {
-    const char *type = kap_tick_type_declared(v->type);
+    const char *type = kap_tick_type_keyword(v->type);
     if (v->type == KAP_VAR_LIST) /* null */
         return kap_fail(err, KAP_ESTATE, "var has list type but value is not list, got <nil>");
     if (!value || json_is_null(value))
@@ -51,7 +51,7 @@ static enum kap_status duration_from_json(const json_t *value, struct kap_tick_v
         return KAP_OK;
     }
     if (!json_is_string(value))
-        return mismatch(v, err);
+        return fail_undecodable(v, err);
     return kap_duration_parse_influx(kap_strn(json_string_value(value), json_string_length(value)), &v->i, err);
 }
 
@@ -62,9 +62,9 @@ static enum kap_status list_from_json(struct kap_arena *arena, const json_t *val
                                       struct kap_error *err)
 {
     if (!json_is_array(value))
-        return mismatch(v, err);
-    if (depth >= LIST_DEPTH)
-        return kap_fail(err, KAP_ELIMIT, "lists are nested more than %d deep", LIST_DEPTH);
+        return fail_undecodable(v, err);
+    if (depth >= MAX_LIST_DEPTH)
+        return kap_fail(err, KAP_ELIMIT, "lists are nested more than %d deep", MAX_LIST_DEPTH);
     v->list.n = json_array_size(value);
     v->list.v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, v->list.n + 1);
     for (size_t i = 0; i < v->list.n; i++) {
@@ -72,7 +72,7 @@ static enum kap_status list_from_json(struct kap_arena *arena, const json_t *val
         KAP_TRY(var_from_json(arena, item, depth + 1, &v->list.v[i], err));
         const enum kap_var_type type = v->list.v[i].type;
         if (type == KAP_VAR_INT || type == KAP_VAR_FLOAT || type == KAP_VAR_DURATION) /* not in lists */
-            return misfit(&v->list.v[i], json_object_get(item, "value"), err);
+            return fail_unsuitable_value(&v->list.v[i], json_object_get(item, "value"), err);
     }
     return KAP_OK;
 }
@@ -83,17 +83,17 @@ static enum kap_status value_from_json(struct kap_arena *arena, const json_t *va
     switch (v->type) {
     case KAP_VAR_BOOL:
         if (!json_is_boolean(value))
-            return misfit(v, value, err);
+            return fail_unsuitable_value(v, value, err);
         v->b = json_is_true(value);
         return KAP_OK;
     case KAP_VAR_INT:
         if (!json_is_integer(value))
-            return mismatch(v, err);
+            return fail_undecodable(v, err);
         v->i = json_integer_value(value);
         return KAP_OK;
     case KAP_VAR_FLOAT:
         if (!json_is_number(value))
-            return mismatch(v, err);
+            return fail_undecodable(v, err);
         v->f = json_number_value(value);
         return KAP_OK;
     case KAP_VAR_DURATION: return duration_from_json(value, v, err);
@@ -101,8 +101,8 @@ static enum kap_status value_from_json(struct kap_arena *arena, const json_t *va
     case KAP_VAR_STAR: return KAP_OK;
     default:
         if (!json_is_string(value))
-            return misfit(v, value, err);
-        v->s = json_text(arena, value);
+            return fail_unsuitable_value(v, value, err);
+        v->s = copy_json_string(arena, value);
         return KAP_OK;
     }
 }
@@ -121,10 +121,10 @@ static enum kap_status var_from_json(struct kap_arena *arena, const json_t *json
     if (description && !json_is_string(description))
         return kap_fail(err, KAP_EINVAL, "the description is not a string");
     if (description)
-        v.description = json_text(arena, description);
+        v.description = copy_json_string(arena, description);
     v.has_value = v.type == KAP_VAR_STAR || (value && !json_is_null(value));
     if (!v.has_value)
-        return misfit(&v, value, err);
+        return fail_unsuitable_value(&v, value, err);
     KAP_TRY(value_from_json(arena, value, depth, &v, err));
     *ret = v;
     return KAP_OK;
@@ -140,27 +140,27 @@ enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars
     if (!json_is_object(json))
         return kap_fail(err, KAP_EINVAL, "vars are not an object");
     vars.arena = kap_arena_new();
-    enum kap_status all = KAP_OK; /* KAP_ESTATE, unless something worse follows */
+    enum kap_status status = KAP_OK; /* KAP_ESTATE, unless something worse follows */
     for (void *i = json_object_iter((json_t *)(uintptr_t)json); i;
          i = json_object_iter_next((json_t *)(uintptr_t)json, i)) {
         struct kap_tick_var v = { 0 };
         const char *name = json_object_iter_key(i);
         struct kap_error why;
         const enum kap_status st = var_from_json(vars.arena, json_object_iter_value(i), 0, &v, &why);
-        if (st != KAP_OK && (all == KAP_OK || st != KAP_ESTATE)) {
-            all = kap_fail(err, st, "invalid var %s: %s", name, why.msg);
+        if (st != KAP_OK && (status == KAP_OK || st != KAP_ESTATE)) {
+            status = kap_fail(err, st, "invalid var %s: %s", name, why.msg);
             if (st != KAP_ESTATE)
                 break;
         }
         v.name = kap_arena_str(vars.arena, kap_strn(name, json_object_iter_key_len(i)));
         kap_tick_vars_append(&vars, &v); /* an object has each name once */
     }
-    if (all != KAP_OK) {
+    if (status != KAP_OK) {
         kap_tick_vars_done(&vars);
-        return all;
+        return status;
     }
     if (vars.n > 1)
-        qsort(vars.v, vars.n, sizeof *vars.v, kap_tick_vars_by_name);
+        qsort(vars.v, vars.n, sizeof *vars.v, kap_tick_vars_compare_names);
     *ret = vars;
     return KAP_OK;
 }
@@ -176,9 +176,9 @@ enum kap_status kap_tick_vars_parse(struct kap_str json, struct kap_tick_vars *r
     return st;
 }
 
-static void var_json(struct kap_json *j, const struct kap_tick_var *v, bool declared);
+static void write_var(struct kap_json *j, const struct kap_tick_var *v, bool declared);
 
-static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool declared)
+static void write_value(struct kap_json *j, const struct kap_tick_var *v, bool declared)
 {
     switch (v->type) {
     case KAP_VAR_BOOL: kap_json_bool(j, v->b); break;
@@ -188,7 +188,7 @@ static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool de
     case KAP_VAR_LIST:
         kap_json_array(j);
         for (size_t i = 0; i < v->list.n; i++)
-            var_json(j, &v->list.v[i], declared);
+            write_var(j, &v->list.v[i], declared);
         kap_json_array_end(j);
         break;
     case KAP_VAR_STAR:
@@ -204,13 +204,13 @@ static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool de
     }
 }
 
-static void var_json(struct kap_json *j, const struct kap_tick_var *v, bool declared)
+static void write_var(struct kap_json *j, const struct kap_tick_var *v, bool declared)
 {
     kap_json_object(j);
-    kap_json_member_cstr(j, "type", kap_tick_type_declared(v->type));
+    kap_json_member_cstr(j, "type", kap_tick_type_keyword(v->type));
     kap_json_key(j, "value");
     if (v->has_value)
-        value_json(j, v, declared);
+        write_value(j, v, declared);
     else
         kap_json_null(j);
     kap_json_member_str(j, "description", v->description);
@@ -222,7 +222,7 @@ void kap_tick_vars_json(struct kap_json *j, const struct kap_tick_vars *v, bool 
     kap_json_object(j);
     for (size_t i = 0; i < v->n; i++) {
         kap_json_keyn(j, v->v[i].name);
-        var_json(j, &v->v[i], declared);
+        write_var(j, &v->v[i], declared);
     }
     kap_json_object_end(j);
 }

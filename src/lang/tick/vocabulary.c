@@ -7,18 +7,18 @@
 #include "base/json_member.h"
 
 /* Up to the first full stop before a blank. */
-static struct kap_str sentence(const char *doc)
+static struct kap_str get_first_sentence(const char *doc)
 {
     const char *end = doc ? strstr(doc, ". ") : NULL;
     return kap_strn(doc ? doc : "", end ? (size_t)(end + 1 - doc) : doc ? strlen(doc) : 0);
 }
 
-static void begin(struct kap_json *j, const char *name, const char *arguments, const char *doc)
+static void begin_entry(struct kap_json *j, const char *name, const char *arguments, const char *doc)
 {
     kap_json_object(j);
     kap_json_member_cstr(j, "name", name);
     kap_json_member_cstr(j, "arguments", arguments ? arguments : "()");
-    kap_json_member_str(j, "about", sentence(doc));
+    kap_json_member_str(j, "about", get_first_sentence(doc));
 }
 
 static void write_properties(struct kap_json *j, const struct kap_prop *props)
@@ -28,7 +28,7 @@ static void write_properties(struct kap_json *j, const struct kap_prop *props)
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         if (!p->name)
             continue;
-        begin(j, p->name, kap_prop_arguments(p), p->doc);
+        begin_entry(j, p->name, kap_prop_arguments(p), p->doc);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -41,7 +41,7 @@ static void write_nodes(struct kap_json *j, const struct kap_node_type *const *t
     for (; *t; t++) {
         if (!(*t)->name)
             continue;
-        begin(j, (*t)->name, (*t)->signature, (*t)->doc);
+        begin_entry(j, (*t)->name, (*t)->signature, (*t)->doc);
         if ((*t)->has_handlers) {
             kap_json_member_bool(j, "handlers", true);
         }
@@ -58,14 +58,14 @@ static void write_handlers(struct kap_json *j, const struct kap_handler_type *co
     for (; *t; t++) {
         if (!(*t)->method)
             continue;
-        begin(j, (*t)->method, (*t)->signature, (*t)->doc);
+        begin_entry(j, (*t)->method, (*t)->signature, (*t)->doc);
         write_properties(j, (*t)->props);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
 }
 
-void kap_tick_words(const struct kap_registry *registry, struct kap_json *j)
+void kap_tick_write_vocabulary(const struct kap_registry *registry, struct kap_json *j)
 {
     kap_json_object(j);
     write_nodes(j, registry->nodes);
@@ -75,7 +75,7 @@ void kap_tick_words(const struct kap_registry *registry, struct kap_json *j)
     for (const struct kap_lambda_fn *f = kap_lambda_fns; f->name; f++) {
         KAP_AUTO_BUF struct kap_buf signatures = { 0 };
         kap_lambda_fn_signatures(&signatures, f);
-        begin(j, f->name, kap_buf_str(&signatures).p, f->doc);
+        begin_entry(j, f->name, kap_buf_str(&signatures).p, f->doc);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);

@@ -20,7 +20,7 @@ bool kap_gossip_addr_split(const char *text, char host[KAP_GOSSIP_HOST_BYTES], c
     return true;
 }
 
-struct kap_swim_addr kap_gossip_addr_of(const struct sockaddr *sa)
+struct kap_swim_addr kap_gossip_addr_from_sockaddr(const struct sockaddr *sa)
 {
     struct kap_swim_addr a = { .n = 0 };
     if (sa->sa_family == AF_INET) {
@@ -38,7 +38,7 @@ struct kap_swim_addr kap_gossip_addr_of(const struct sockaddr *sa)
     return a;
 }
 
-void kap_gossip_addr_put(const struct kap_swim_addr *a, int family, struct sockaddr_storage *ret)
+void kap_gossip_addr_to_sockaddr(const struct kap_swim_addr *a, int family, struct sockaddr_storage *ret)
 {
     memset(ret, 0, sizeof *ret);
     if (family == AF_INET) {
@@ -59,7 +59,7 @@ void kap_gossip_addr_put(const struct kap_swim_addr *a, int family, struct socka
     }
 }
 
-bool kap_gossip_addr_of_text(const char *ip, struct kap_swim_addr *ret)
+bool kap_gossip_addr_parse_ip(const char *ip, struct kap_swim_addr *ret)
 {
     *ret = (struct kap_swim_addr){ .n = 0 };
     if (inet_pton(AF_INET, ip, ret->ip) == 1)
@@ -71,17 +71,17 @@ bool kap_gossip_addr_of_text(const char *ip, struct kap_swim_addr *ret)
 
 /* ---- this machine's ---- */
 
-static int family_of(const struct kap_swim_addr *a)
+static int get_family(const struct kap_swim_addr *a)
 {
     return a->n == 4 ? AF_INET : AF_INET6;
 }
 
-static socklen_t length_of(int family)
+static socklen_t get_sockaddr_size(int family)
 {
     return family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
 }
 
-static bool same_ip(const struct kap_swim_addr *a, const struct kap_swim_addr *b)
+static bool is_same_ip(const struct kap_swim_addr *a, const struct kap_swim_addr *b)
 {
     return a->n == b->n && a->n > 0 && memcmp(a->ip, b->ip, a->n) == 0;
 }
@@ -92,32 +92,32 @@ bool kap_gossip_addr_is_loopback(const struct kap_swim_addr *a)
     return a->n == 4 ? a->ip[0] == 127 : a->n == 16 && memcmp(a->ip, loopback, sizeof loopback) == 0;
 }
 
-bool kap_gossip_addr_source(const struct kap_swim_addr *to, struct kap_swim_addr *ret)
+bool kap_gossip_addr_find_source(const struct kap_swim_addr *to, struct kap_swim_addr *ret)
 {
     struct sockaddr_storage ss;
-    const int family = family_of(to);
-    socklen_t n = length_of(family);
+    const int family = get_family(to);
+    socklen_t n = get_sockaddr_size(family);
     const int fd = to->n ? socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
-    kap_gossip_addr_put(to, family, &ss);
+    kap_gossip_addr_to_sockaddr(to, family, &ss);
     const bool found = fd >= 0 && connect(fd, (const struct sockaddr *)&ss, n) == 0 &&
                        getsockname(fd, (struct sockaddr *)&ss, &n) == 0;
     if (fd >= 0)
         close(fd);
     if (found)
-        *ret = kap_gossip_addr_of((const struct sockaddr *)&ss);
+        *ret = kap_gossip_addr_from_sockaddr((const struct sockaddr *)&ss);
     return found;
 }
 
-bool kap_gossip_addr_is_here(const struct kap_swim_addr *a)
+bool kap_gossip_addr_is_local(const struct kap_swim_addr *a)
 {
     struct ifaddrs *list = NULL;
     bool found = kap_gossip_addr_is_loopback(a);
     if (found || getifaddrs(&list) != 0)
         return found;
     for (const struct ifaddrs *i = list; i && !found; i = i->ifa_next) {
-        const struct kap_swim_addr has = i->ifa_addr ? kap_gossip_addr_of(i->ifa_addr)
-                                                     : (struct kap_swim_addr){ .n = 0 };
-        found = same_ip(&has, a);
+        const struct kap_swim_addr interface_addr = i->ifa_addr ? kap_gossip_addr_from_sockaddr(i->ifa_addr)
+                                                                : (struct kap_swim_addr){ .n = 0 };
+        found = is_same_ip(&interface_addr, a);
     }
     freeifaddrs(list);
     return found;
@@ -129,30 +129,30 @@ struct kap_swim_addr kap_gossip_addr_pick(const struct addrinfo *found)
     struct kap_swim_addr source;
     for (size_t f = 0; f < 2; f++)
         for (const struct addrinfo *i = found; i; i = i->ai_next) {
-            const struct kap_swim_addr a = kap_gossip_addr_of(i->ai_addr);
-            if (i->ai_family == families[f] && kap_gossip_addr_source(&a, &source))
+            const struct kap_swim_addr a = kap_gossip_addr_from_sockaddr(i->ai_addr);
+            if (i->ai_family == families[f] && kap_gossip_addr_find_source(&a, &source))
                 return a;
         }
-    return kap_gossip_addr_of(found->ai_addr);
+    return kap_gossip_addr_from_sockaddr(found->ai_addr);
 }
 
 struct kap_swim_addr kap_gossip_addr_choose(const struct kap_gossip_own *own, const struct kap_swim_addr *sources,
                                             size_t n)
 {
-    const struct kap_swim_addr *far = NULL, *wanted[] = { &own->current, &own->named };
-    if (own->seen.n && !own->seen_is_here)
+    const struct kap_swim_addr *non_loopback = NULL, *preferred[] = { &own->current, &own->resolved };
+    if (own->seen.n && !own->is_seen_local)
         return own->seen; /* translated on the way */
-    if (own->named.n && !own->is_here && !own->seen.n)
-        return own->named; /* the same, as far as we know; else the name is out of date */
+    if (own->resolved.n && !own->is_resolved_local && !own->seen.n)
+        return own->resolved; /* the same, as far as we know; else the name is out of date */
     for (size_t w = 0; w < 2; w++)
         for (size_t i = 0; i < n; i++)
-            if (!kap_gossip_addr_is_loopback(&sources[i]) && same_ip(&sources[i], wanted[w]))
-                return *wanted[w];
-    for (size_t i = 0; i < n && !far; i++)
-        far = kap_gossip_addr_is_loopback(&sources[i]) ? NULL : &sources[i];
-    if (far)
-        return *far;
-    if (own->named.n && (n > 0 || !kap_gossip_addr_is_loopback(&own->named)))
-        return own->named; /* all others are on this machine, or there is none yet */
+            if (!kap_gossip_addr_is_loopback(&sources[i]) && is_same_ip(&sources[i], preferred[w]))
+                return *preferred[w];
+    for (size_t i = 0; i < n && !non_loopback; i++)
+        non_loopback = kap_gossip_addr_is_loopback(&sources[i]) ? NULL : &sources[i];
+    if (non_loopback)
+        return *non_loopback;
+    if (own->resolved.n && (n > 0 || !kap_gossip_addr_is_loopback(&own->resolved)))
+        return own->resolved; /* all others are on this machine, or there is none yet */
     return n > 0 ? sources[0] : (struct kap_swim_addr){ .n = 0 };
 }

@@ -1,11 +1,11 @@
 #include "net/gossip/broadcast.h"
 #include "base/mem.h"
 
-void kap_packet_start(struct kap_packet *p, size_t room)
+void kap_packet_start(struct kap_packet *p, size_t max_bytes)
 {
     kap_buf_reset(&p->bytes);
     p->n = 0;
-    p->room = room;
+    p->max_bytes = max_bytes;
 }
 
 /* Type, count, and two bytes of length for each part. */
@@ -16,7 +16,7 @@ static size_t compound_bytes(const struct kap_packet *p, size_t more_parts, size
 
 bool kap_packet_fits(const struct kap_packet *p, size_t n_bytes)
 {
-    return p->n < KAP_WIRE_COMPOUND_MAX && compound_bytes(p, 1, n_bytes) <= p->room;
+    return p->n < KAP_WIRE_COMPOUND_MAX && compound_bytes(p, 1, n_bytes) <= p->max_bytes;
 }
 
 void kap_packet_add(struct kap_packet *p, struct kap_str part)
@@ -44,20 +44,20 @@ void kap_packet_done(struct kap_packet *p)
 
 struct kap_broadcast {
     uint64_t id;
-    unsigned sent;
+    unsigned times_sent;
     size_t n, key_n;
     char bytes[]; /* message, key */
 };
 
-static struct kap_str key_of(const struct kap_broadcast *b)
+static struct kap_str get_key(const struct kap_broadcast *b)
 {
     return kap_strn(b->bytes + b->n, b->key_n);
 }
 
-static bool goes_before(const struct kap_broadcast *a, const struct kap_broadcast *b)
+static bool has_priority_over(const struct kap_broadcast *a, const struct kap_broadcast *b)
 {
-    if (a->sent != b->sent)
-        return a->sent < b->sent;
+    if (a->times_sent != b->times_sent)
+        return a->times_sent < b->times_sent;
     if (a->n != b->n)
         return a->n > b->n;
     return a->id > b->id;
@@ -72,12 +72,12 @@ void kap_broadcasts_done(struct kap_broadcasts *q)
     q->n = q->cap = 0;
 }
 
-static void insert(struct kap_broadcasts *q, struct kap_broadcast *b)
+static void insert_sorted(struct kap_broadcasts *q, struct kap_broadcast *b)
 {
     size_t low = 0, high = q->n;
     while (low < high) {
         const size_t mid = (low + high) / 2;
-        if (goes_before(q->items[mid], b))
+        if (has_priority_over(q->items[mid], b))
             low = mid + 1;
         else
             high = mid;
@@ -88,7 +88,7 @@ static void insert(struct kap_broadcasts *q, struct kap_broadcast *b)
     q->n++;
 }
 
-static void take_out(struct kap_broadcasts *q, size_t i)
+static void remove_item(struct kap_broadcasts *q, size_t i)
 {
     q->n--;
     memmove(q->items + i, q->items + i + 1, (q->n - i) * sizeof *q->items);
@@ -97,10 +97,10 @@ static void take_out(struct kap_broadcasts *q, size_t i)
 uint64_t kap_broadcasts_put(struct kap_broadcasts *q, struct kap_str key, struct kap_str message)
 {
     for (size_t i = 0; key.n > 0 && i < q->n; i++) {
-        if (!kap_str_eq(key_of(q->items[i]), key))
+        if (!kap_str_eq(get_key(q->items[i]), key))
             continue;
         kap_free(q->items[i]);
-        take_out(q, i);
+        remove_item(q, i);
         break;
     }
     struct kap_broadcast *b = kap_alloc(sizeof *b + message.n + key.n);
@@ -108,7 +108,7 @@ uint64_t kap_broadcasts_put(struct kap_broadcasts *q, struct kap_str key, struct
     memcpy(b->bytes, message.p, message.n);
     if (key.n)
         memcpy(b->bytes + message.n, key.p, key.n);
-    insert(q, b);
+    insert_sorted(q, b);
     if (q->max && q->n > q->max) {
         kap_free(q->items[--q->n]);
         q->dropped++;
@@ -116,7 +116,7 @@ uint64_t kap_broadcasts_put(struct kap_broadcasts *q, struct kap_str key, struct
     return q->last_id; /* it may have been the one that went */
 }
 
-void kap_broadcasts_pick(struct kap_broadcasts *q, struct kap_packet *p, unsigned limit)
+void kap_broadcasts_fill_packet(struct kap_broadcasts *q, struct kap_packet *p, unsigned limit)
 {
     struct kap_broadcast *picked[KAP_WIRE_COMPOUND_MAX];
     size_t n_picked = 0, kept = 0;
@@ -131,10 +131,10 @@ void kap_broadcasts_pick(struct kap_broadcasts *q, struct kap_packet *p, unsigne
     }
     q->n = kept;
     for (size_t i = 0; i < n_picked; i++) {
-        if (++picked[i]->sent >= limit)
+        if (++picked[i]->times_sent >= limit)
             kap_free(picked[i]);
         else
-            insert(q, picked[i]);
+            insert_sorted(q, picked[i]);
     }
 }
 

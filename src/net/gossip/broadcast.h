@@ -14,10 +14,10 @@ struct kap_packet {
     struct kap_buf bytes;
     uint16_t lengths[KAP_WIRE_COMPOUND_MAX];
     size_t n;
-    size_t room; /* for the compound with all its parts */
+    size_t max_bytes; /* for the compound with all its parts */
 };
 
-void kap_packet_start(struct kap_packet *p, size_t room);
+void kap_packet_start(struct kap_packet *p, size_t max_bytes);
 bool kap_packet_fits(const struct kap_packet *p, size_t n_bytes);
 /* Adds a part even when it does not fit (a datagram may be larger than we like); empty ones are left out. */
 void kap_packet_add(struct kap_packet *p, struct kap_str part);
@@ -36,7 +36,7 @@ void kap_broadcasts_done(struct kap_broadcasts *q);
 /* key.n == 0: none. Returns an ID for kap_broadcasts_has(). */
 uint64_t kap_broadcasts_put(struct kap_broadcasts *q, struct kap_str key, struct kap_str message);
 /* Fills what room the packet has; messages that were sent `limit` times are done. */
-void kap_broadcasts_pick(struct kap_broadcasts *q, struct kap_packet *p, unsigned limit);
+void kap_broadcasts_fill_packet(struct kap_broadcasts *q, struct kap_packet *p, unsigned limit);
 bool kap_broadcasts_has(const struct kap_broadcasts *q, uint64_t id);
 
 #endif

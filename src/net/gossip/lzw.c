@@ -1,6 +1,6 @@
 #include "net/gossip/lzw.h"
 
-enum { CLEAR = 256, END = 257, FIRST = 258, TABLE = 4096, MIN_WIDTH = 9, MAX_WIDTH = 12 };
+enum { CLEAR = 256, END = 257, FIRST_CODE = 258, MAX_CODES = 4096, MIN_WIDTH = 9, MAX_WIDTH = 12 };
 
 struct bit_reader {
     const uint8_t *p, *end;
@@ -24,9 +24,9 @@ static int read_code(struct bit_reader *r, unsigned width)
 }
 
 struct decoder {
-    uint16_t prefix[TABLE];
-    uint8_t suffix[TABLE];
-    uint16_t length[TABLE]; /* of the string that a code stands for */
+    uint16_t prefix[MAX_CODES];
+    uint8_t suffix[MAX_CODES];
+    uint16_t length[MAX_CODES]; /* of the string that a code stands for */
     unsigned next, width;
     int prev;
     uint8_t prev_first;
@@ -41,14 +41,14 @@ static void decoder_init(struct decoder *d)
 
 static void decoder_clear(struct decoder *d)
 {
-    d->next = FIRST;
+    d->next = FIRST_CODE;
     d->width = MIN_WIDTH;
     d->prev = -1;
     d->prev_first = 0;
 }
 
 /* Writes the string of `code` to the end of `out`; its first byte is returned through *first. */
-static bool emit(const struct decoder *d, int code, struct kap_buf *out, uint8_t *first)
+static bool append_string(const struct decoder *d, int code, struct kap_buf *out, uint8_t *first)
 {
     const size_t n = d->length[code];
     char *at = kap_buf_reserve(out, n);
@@ -62,9 +62,9 @@ static bool emit(const struct decoder *d, int code, struct kap_buf *out, uint8_t
     return true;
 }
 
-static void decoder_learn(struct decoder *d, int prev, uint8_t suffix)
+static void decoder_add_code(struct decoder *d, int prev, uint8_t suffix)
 {
-    if (d->next >= TABLE)
+    if (d->next >= MAX_CODES)
         return;
     d->prefix[d->next] = (uint16_t)prev;
     d->suffix[d->next] = suffix;
@@ -80,16 +80,16 @@ static bool decode_string(struct decoder *d, int code, struct kap_buf *out)
             return false;
         d->prev_first = (uint8_t)code;
         kap_buf_addc(out, (char)code);
-    } else if (code < CLEAR || (code >= FIRST && (unsigned)code < d->next)) {
+    } else if (code < CLEAR || (code >= FIRST_CODE && (unsigned)code < d->next)) {
         uint8_t first;
-        if (!emit(d, code, out, &first))
+        if (!append_string(d, code, out, &first))
             return true; /* the limit: out->failed is set */
-        decoder_learn(d, d->prev, first);
+        decoder_add_code(d, d->prev, first);
         d->prev_first = first;
-    } else if ((unsigned)code == d->next && d->next < TABLE) {
+    } else if ((unsigned)code == d->next && d->next < MAX_CODES) {
         uint8_t first;
-        decoder_learn(d, d->prev, d->prev_first);
-        if (!emit(d, code, out, &first))
+        decoder_add_code(d, d->prev, d->prev_first);
+        if (!append_string(d, code, out, &first))
             return true;
     } else {
         return false;
@@ -142,7 +142,7 @@ static void write_code(struct bit_writer *w, unsigned code, unsigned width)
         kap_buf_addc(w->out, (char)w->bits);
 }
 
-enum { SLOTS = 2 * TABLE };
+enum { SLOTS = 2 * MAX_CODES };
 
 /* The writer's table of known strings, and where it stands in the code space. */
 struct encoder {
@@ -156,7 +156,7 @@ struct encoder {
 static void encoder_clear(struct encoder *e)
 {
     memset(e->key, 0, sizeof e->key);
-    e->last = FIRST - 1;
+    e->last = FIRST_CODE - 1;
     e->width = MIN_WIDTH;
 }
 
@@ -176,7 +176,7 @@ static bool encoder_put(struct encoder *e, unsigned code)
     e->last++;
     if (e->last == 1U << e->width)
         e->width++;
-    if (e->last < TABLE - 1)
+    if (e->last < MAX_CODES - 1)
         return false;
     write_code(&e->w, CLEAR, e->width);
     encoder_clear(e);

@@ -19,8 +19,8 @@ enum {
 
 struct seed {
     char *name, *addr;
-    struct kap_swim_addr last; /* what it resolved to */
-    bool joined;               /* of seeds without a name */
+    struct kap_swim_addr resolved; /* what it resolved to */
+    bool was_joined;               /* of seeds without a name */
 };
 
 struct conn {
@@ -29,7 +29,7 @@ struct conn {
     uv_write_t write;
     struct kap_gossip_net *net;
     struct conn *next, *prev;
-    bool dialled, closing, replied;
+    bool is_outgoing, is_closing, has_replied;
     uint64_t id;       /* the core's stream when dialled, else ours */
     const char *error; /* found while the core could not be called */
     int64_t deadline_ns;
@@ -60,14 +60,14 @@ struct kap_gossip_net {
     enum kap_swim_role (*admit)(void *ctx, struct kap_str name, const struct kap_wire_tag *tags, size_t n);
     void *ctx;
     char advertise[HOST_BYTES + PORT_BYTES];
-    char *who;     /* see kap_gossip_config */
-    bool fixed;    /* the operator says that others reach it */
-    uint16_t port; /* that is bound */
-    int family;    /* of the bound sockets */
+    char *http_response;     /* see kap_gossip_config */
+    bool is_advertise_fixed; /* the operator says that others reach it */
+    uint16_t port;           /* that is bound */
+    int family;              /* of the bound sockets */
     struct kap_gossip_own own;
     struct kap_swim_addr bound; /* the one address that is listened at; n 0: all */
-    char *wanted_cluster;       /* NULL: disabled */
-    bool resolving, leaving, stopping;
+    char *cluster_id;           /* NULL: disabled */
+    bool is_resolving_self, is_leaving, is_stopping;
     int64_t resolve_ns, seed_ns;
     struct seed *seeds;
     size_t n_seeds, seed_next, seeds_generation;
@@ -78,10 +78,10 @@ struct kap_gossip_net {
     void (*stopped)(void *ctx);
     void *stopped_ctx;
     struct kap_gossip_stats stats;
-    char read_bytes[READ_BYTES];
+    char read_buffer[READ_BYTES];
 };
 
-static int64_t now_of(const struct kap_gossip_net *net)
+static int64_t get_now_ns(const struct kap_gossip_net *net)
 {
     return kap_clock_mono(net->clock);
 }
@@ -89,18 +89,18 @@ static int64_t now_of(const struct kap_gossip_net *net)
 static void on_timer(uv_timer_t *timer);
 
 /* After every input: the timer follows the core's deadline, the streams' and the names'. */
-static void rearm(struct kap_gossip_net *net)
+static void rearm_timer(struct kap_gossip_net *net)
 {
-    if (net->stopping)
+    if (net->is_stopping)
         return;
     int64_t at_ns = kap_swim_deadline(net->core);
     at_ns = KAP_MIN(at_ns, net->resolve_ns);
-    if (net->n_seeds && net->wanted_cluster)
+    if (net->n_seeds && net->cluster_id)
         at_ns = KAP_MIN(at_ns, net->seed_ns);
     for (const struct conn *conn = net->conns; conn; conn = conn->next)
-        if (!conn->closing)
+        if (!conn->is_closing)
             at_ns = KAP_MIN(at_ns, conn->error ? INT64_MIN : conn->deadline_ns);
-    const int64_t wait_ns = at_ns == INT64_MIN ? 0 : KAP_MAX(at_ns - now_of(net), 0);
+    const int64_t wait_ns = at_ns == INT64_MIN ? 0 : KAP_MAX(at_ns - get_now_ns(net), 0);
     uv_update_time(net->loop);
     uv_timer_start(&net->timer, on_timer, (uint64_t)KAP_MIN((wait_ns + KAP_MS - 1) / KAP_MS, KAP_HOUR / KAP_MS), 0);
 }
@@ -114,15 +114,15 @@ static void free_net(struct kap_gossip_net *net)
         kap_free(net->seeds[i].addr);
     }
     kap_free(net->seeds);
-    kap_free(net->wanted_cluster);
-    kap_free(net->who);
+    kap_free(net->cluster_id);
+    kap_free(net->http_response);
     kap_swim_free(net->core);
     kap_free(net);
 }
 
-static void maybe_stopped(struct kap_gossip_net *net)
+static void finish_stop_if_idle(struct kap_gossip_net *net)
 {
-    if (!net->stopping || net->open_handles > 0 || net->conns || net->lookups > 0)
+    if (!net->is_stopping || net->open_handles > 0 || net->conns || net->lookups > 0)
         return;
     void (*const stopped)(void *ctx) = net->stopped;
     void *const ctx = net->stopped_ctx;
@@ -135,7 +135,7 @@ static void on_handle_closed(uv_handle_t *handle)
 {
     struct kap_gossip_net *net = handle->data;
     net->open_handles--;
-    maybe_stopped(net);
+    finish_stop_if_idle(net);
 }
 
 /* ---- streams ---- */
@@ -150,36 +150,36 @@ static void on_conn_closed(uv_handle_t *handle)
         net->conns = conn->next;
     if (conn->next)
         conn->next->prev = conn->prev;
-    net->n_served -= !conn->dialled;
+    net->n_served -= !conn->is_outgoing;
     kap_buf_done(&conn->in);
     kap_buf_done(&conn->out);
     kap_free(conn);
-    maybe_stopped(net);
+    finish_stop_if_idle(net);
 }
 
 static void close_conn(struct conn *conn)
 {
-    if (conn->closing)
+    if (conn->is_closing)
         return;
-    conn->closing = true;
+    conn->is_closing = true;
     uv_close((uv_handle_t *)&conn->tcp, on_conn_closed);
 }
 
 /* Ends a stream that did not come to its end; never called while the core works. */
 static void fail_conn(struct conn *conn, const char *why)
 {
-    if (conn->closing)
+    if (conn->is_closing)
         return;
     close_conn(conn);
-    if (conn->dialled && !conn->net->stopping)
-        kap_swim_stream_failed(conn->net->core, conn->id, why, now_of(conn->net));
+    if (conn->is_outgoing && !conn->net->is_stopping)
+        kap_swim_handle_stream_error(conn->net->core, conn->id, why, get_now_ns(conn->net));
 }
 
-static struct conn *new_conn(struct kap_gossip_net *net, bool dialled)
+static struct conn *new_conn(struct kap_gossip_net *net, bool is_outgoing)
 {
     struct conn *conn = KAP_NEW(struct conn);
     conn->net = net;
-    conn->dialled = dialled;
+    conn->is_outgoing = is_outgoing;
     conn->inbound = KAP_SWIM_INBOUND_START;
     conn->in.max = KAP_WIRE_STREAM_BYTES + 1024;
     uv_tcp_init(net->loop, &conn->tcp);
@@ -195,21 +195,22 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
     struct conn *conn = handle->data;
-    *buf = uv_buf_init(conn->net->read_bytes, READ_BYTES);
+    *buf = uv_buf_init(conn->net->read_buffer, READ_BYTES);
 }
 
 static void on_reply_written(uv_write_t *write, int status);
 static void write_out(struct conn *conn, uv_write_cb written);
 
 /* Answers an operator who uses HTTP on this port by mistake. */
-static bool report_who(struct conn *conn)
+static bool respond_to_http(struct conn *conn)
 {
     const struct kap_gossip_net *net = conn->net;
-    if (conn->dialled || conn->replied || !net->who || !kap_str_has_prefix(kap_buf_str(&conn->in), KAP_STR("GET ")))
+    if (conn->is_outgoing || conn->has_replied || !net->http_response ||
+        !kap_str_has_prefix(kap_buf_str(&conn->in), KAP_STR("GET ")))
         return false;
-    conn->replied = true;
+    conn->has_replied = true;
     kap_buf_addf(&conn->out, "HTTP/1.0 200 OK\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s",
-                 strlen(net->who), net->who);
+                 strlen(net->http_response), net->http_response);
     write_out(conn, on_reply_written);
     return true;
 }
@@ -218,35 +219,35 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *conn = stream->data;
     struct kap_gossip_net *net = conn->net;
-    if (conn->closing || n == 0)
+    if (conn->is_closing || n == 0)
         return;
     if (n < 0) {
-        if (!conn->replied)
+        if (!conn->has_replied)
             fail_conn(conn, n == UV_EOF ? "connection closed" : uv_strerror((int)n));
-        rearm(net);
+        rearm_timer(net);
         return;
     }
     kap_buf_addn(&conn->in, buf->base, (size_t)n);
     if (conn->in.failed) {
         fail_conn(conn, "too long");
-        rearm(net);
+        rearm_timer(net);
         return;
     }
     const struct kap_str bytes = kap_buf_str(&conn->in);
     enum kap_swim_stream_state state;
-    if (report_who(conn))
+    if (respond_to_http(conn))
         state = KAP_SWIM_STREAM_MORE;
-    else if (!kap_swim_enabled(net->core))
+    else if (!kap_swim_is_enabled(net->core))
         state = KAP_SWIM_STREAM_DONE;
-    else if (conn->dialled)
-        state = kap_swim_stream_answer(net->core, conn->id, bytes, now_of(net));
-    else if (conn->replied)
+    else if (conn->is_outgoing)
+        state = kap_swim_handle_response(net->core, conn->id, bytes, get_now_ns(net));
+    else if (conn->has_replied)
         state = KAP_SWIM_STREAM_MORE; /* talks on after its answer: ignored until we have written it */
     else
-        state = kap_swim_stream_request(net->core, &conn->inbound, conn->id, &conn->peer, bytes, now_of(net));
-    if (state == KAP_SWIM_STREAM_DONE && !conn->replied)
+        state = kap_swim_handle_request(net->core, &conn->inbound, conn->id, &conn->peer, bytes, get_now_ns(net));
+    if (state == KAP_SWIM_STREAM_DONE && !conn->has_replied)
         close_conn(conn);
-    rearm(net);
+    rearm_timer(net);
 }
 
 static void on_reply_written(uv_write_t *write, int status)
@@ -260,7 +261,7 @@ static void on_request_written(uv_write_t *write, int status)
     struct conn *conn = write->data;
     if (status < 0) {
         fail_conn(conn, uv_strerror(status));
-        rearm(conn->net);
+        rearm_timer(conn->net);
     }
 }
 
@@ -276,7 +277,7 @@ static void write_out(struct conn *conn, uv_write_cb written)
 static void on_connected(uv_connect_t *connect, int status)
 {
     struct conn *conn = connect->data;
-    if (conn->closing)
+    if (conn->is_closing)
         return;
     if (status < 0) {
         fail_conn(conn, uv_strerror(status));
@@ -284,7 +285,7 @@ static void on_connected(uv_connect_t *connect, int status)
         write_out(conn, on_request_written);
         uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read);
     }
-    rearm(conn->net);
+    rearm_timer(conn->net);
 }
 
 static void on_connection(uv_stream_t *server, int status)
@@ -303,18 +304,18 @@ static void on_connection(uv_stream_t *server, int status)
         return;
     }
     net->stats.streams_accepted++;
-    conn->deadline_ns = now_of(net) + 10 * KAP_S;
+    conn->deadline_ns = get_now_ns(net) + 10 * KAP_S;
     if (uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&ss, &n) == 0)
-        conn->peer = kap_gossip_addr_of((const struct sockaddr *)&ss);
+        conn->peer = kap_gossip_addr_from_sockaddr((const struct sockaddr *)&ss);
     uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read);
-    rearm(net);
+    rearm_timer(net);
 }
 
 static void sweep_conns(struct kap_gossip_net *net)
 {
-    const int64_t now_ns = now_of(net);
+    const int64_t now_ns = get_now_ns(net);
     for (struct conn *conn = net->conns; conn; conn = conn->next) {
-        if (conn->closing)
+        if (conn->is_closing)
             continue;
         if (conn->error) {
             fail_conn(conn, conn->error);
@@ -331,7 +332,7 @@ static void io_send(void *ctx, const struct kap_swim_addr *to, struct kap_str by
 {
     struct kap_gossip_net *net = ctx;
     struct sockaddr_storage ss;
-    kap_gossip_addr_put(to, net->family, &ss);
+    kap_gossip_addr_to_sockaddr(to, net->family, &ss);
     KAP_AUTO_FREE char *copy = kap_strndup(bytes.p, bytes.n); /* libuv wants writable bytes */
     const uv_buf_t buf = uv_buf_init(copy, (unsigned)bytes.n);
     if (uv_udp_try_send(&net->udp, &buf, 1, (const struct sockaddr *)&ss) < 0)
@@ -348,7 +349,7 @@ static void io_dial(void *ctx, uint64_t stream, const struct kap_swim_addr *to, 
     conn->id = stream;
     conn->deadline_ns = deadline_ns;
     kap_buf_add(&conn->out, bytes);
-    kap_gossip_addr_put(to, to->n == 4 ? AF_INET : AF_INET6, &ss);
+    kap_gossip_addr_to_sockaddr(to, to->n == 4 ? AF_INET : AF_INET6, &ss);
     conn->connect.data = conn;
     const int status = uv_tcp_connect(&conn->connect, &conn->tcp, (const struct sockaddr *)&ss, on_connected);
     if (status < 0)
@@ -359,9 +360,9 @@ static void io_reply(void *ctx, uint64_t id, struct kap_str bytes)
 {
     struct kap_gossip_net *net = ctx;
     for (struct conn *conn = net->conns; conn; conn = conn->next) {
-        if (conn->dialled || conn->id != id || conn->closing || conn->replied)
+        if (conn->is_outgoing || conn->id != id || conn->is_closing || conn->has_replied)
             continue;
-        conn->replied = true;
+        conn->has_replied = true;
         kap_buf_add(&conn->out, bytes);
         write_out(conn, on_reply_written);
         return;
@@ -373,7 +374,7 @@ static void io_event(void *ctx, const struct kap_swim_event *ev)
     struct kap_gossip_net *net = ctx;
     if (ev->kind == KAP_SWIM_EV_JOINED)
         for (size_t i = 0; i < net->n_seeds; i++)
-            net->seeds[i].joined |= kap_swim_addr_eq(&net->seeds[i].last, &ev->addr);
+            net->seeds[i].was_joined |= kap_swim_addr_eq(&net->seeds[i].resolved, &ev->addr);
     if (net->event)
         net->event(net->ctx, ev);
 }
@@ -390,7 +391,7 @@ static void on_udp_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
     struct kap_gossip_net *net = handle->data;
-    *buf = uv_buf_init(net->read_bytes, READ_BYTES);
+    *buf = uv_buf_init(net->read_buffer, READ_BYTES);
 }
 
 static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const struct sockaddr *from, unsigned flags)
@@ -398,16 +399,16 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
     struct kap_gossip_net *net = udp->data;
     if (n <= 0 || !from || (flags & UV_UDP_PARTIAL))
         return;
-    const struct kap_swim_addr addr = kap_gossip_addr_of(from);
-    kap_swim_datagram(net->core, &addr, kap_strn(buf->base, (size_t)n), now_of(net));
-    rearm(net);
+    const struct kap_swim_addr addr = kap_gossip_addr_from_sockaddr(from);
+    kap_swim_handle_datagram(net->core, &addr, kap_strn(buf->base, (size_t)n), get_now_ns(net));
+    rearm_timer(net);
 }
 
 /* ---- names ---- */
 
 static size_t add_source(const struct kap_swim_addr *other, struct kap_swim_addr *sources, size_t n)
 {
-    return n < SOURCES_MAX && kap_gossip_addr_source(other, &sources[n]) ? n + 1 : n;
+    return n < SOURCES_MAX && kap_gossip_addr_find_source(other, &sources[n]) ? n + 1 : n;
 }
 
 /* The source addresses of packets to the other members. */
@@ -416,8 +417,8 @@ static size_t find_sources(const struct kap_gossip_net *net, struct kap_swim_add
     const struct kap_swim_member *m;
     size_t i = 0, n = 0;
     for (size_t k = 0; k < net->n_seeds; k++)
-        n = add_source(&net->seeds[k].last, sources, n);
-    while (kap_swim_enabled(net->core) && (m = kap_swim_next(net->core, &i)))
+        n = add_source(&net->seeds[k].resolved, sources, n);
+    while (kap_swim_is_enabled(net->core) && (m = kap_swim_next(net->core, &i)))
         if (m != kap_swim_self(net->core))
             n = add_source(&m->addr, sources, n);
     return n;
@@ -429,9 +430,9 @@ static void choose_own_addr(struct kap_gossip_net *net)
     struct kap_swim_addr sources[SOURCES_MAX];
     int64_t port = 0;
     char host[HOST_BYTES], text[PORT_BYTES];
-    const bool translated = net->own.named.n && !net->own.is_here && !net->own.seen.n;
-    struct kap_swim_addr addr = net->fixed || translated ? net->own.named : net->bound;
-    if (addr.n == 0 && !net->fixed)
+    const bool may_be_behind_nat = net->own.resolved.n && !net->own.is_resolved_local && !net->own.seen.n;
+    struct kap_swim_addr addr = net->is_advertise_fixed || may_be_behind_nat ? net->own.resolved : net->bound;
+    if (addr.n == 0 && !net->is_advertise_fixed)
         addr = kap_gossip_addr_choose(&net->own, sources, find_sources(net, sources));
     if (addr.n == 0)
         return;
@@ -439,28 +440,28 @@ static void choose_own_addr(struct kap_gossip_net *net)
         kap_str_to_i64(kap_str(text), &port);
     addr.port = port ? (uint16_t)port : net->port;
     net->own.current = addr;
-    kap_swim_set_addr(net->core, &addr, now_of(net));
-    if (net->wanted_cluster && !kap_swim_enabled(net->core))
-        kap_swim_enable(net->core, net->wanted_cluster, now_of(net), NULL);
+    kap_swim_set_addr(net->core, &addr, get_now_ns(net));
+    if (net->cluster_id && !kap_swim_is_enabled(net->core))
+        kap_swim_enable(net->core, net->cluster_id, get_now_ns(net), NULL);
 }
 
 static void use_own_addr(struct kap_gossip_net *net, const struct kap_swim_addr *addr)
 {
-    net->own.named = *addr;
-    net->own.is_here = kap_gossip_addr_is_here(addr);
+    net->own.resolved = *addr;
+    net->own.is_resolved_local = kap_gossip_addr_is_local(addr);
     choose_own_addr(net);
 }
 
 static void use_seed_addr(struct kap_gossip_net *net, const struct lookup *lookup, const struct kap_swim_addr *addr)
 {
-    if (lookup->seeds_generation != net->seeds_generation || !net->wanted_cluster)
+    if (lookup->seeds_generation != net->seeds_generation || !net->cluster_id)
         return;
-    const bool moved = !kap_swim_addr_eq(&net->seeds[lookup->seed].last, addr);
-    net->seeds[lookup->seed].last = *addr;
-    if (moved || !kap_swim_enabled(net->core))
+    const bool moved = !kap_swim_addr_eq(&net->seeds[lookup->seed].resolved, addr);
+    net->seeds[lookup->seed].resolved = *addr;
+    if (moved || !kap_swim_is_enabled(net->core))
         choose_own_addr(net);
-    if (kap_swim_enabled(net->core) && !kap_swim_addr_eq(addr, &kap_swim_self(net->core)->addr))
-        kap_swim_join(net->core, addr, now_of(net));
+    if (kap_swim_is_enabled(net->core) && !kap_swim_addr_eq(addr, &kap_swim_self(net->core)->addr))
+        kap_swim_join(net->core, addr, get_now_ns(net));
 }
 
 static void report_join_failed(struct kap_gossip_net *net, const struct lookup *lookup, const char *why)
@@ -470,11 +471,11 @@ static void report_join_failed(struct kap_gossip_net *net, const struct lookup *
     io_event(net, &ev);
 }
 
-static void lookup_failed(struct kap_gossip_net *net, const struct lookup *lookup, int status)
+static void handle_lookup_failure(struct kap_gossip_net *net, const struct lookup *lookup, int status)
 {
     net->stats.resolve_errors++;
     if (lookup->kind == LOOKUP_SELF) {
-        net->resolve_ns = now_of(net) + RESOLVE_RETRY_NS;
+        net->resolve_ns = get_now_ns(net) + RESOLVE_RETRY_NS;
         choose_own_addr(net);
     }
     if (lookup->kind != LOOKUP_SEED)
@@ -487,31 +488,31 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
     struct kap_gossip_net *net = lookup->net;
     net->lookups--;
     if (lookup->kind == LOOKUP_SELF)
-        net->resolving = false;
-    if (!net->stopping && (status < 0 || !list)) {
-        lookup_failed(net, lookup, status < 0 ? status : UV_EAI_NODATA);
-    } else if (!net->stopping) {
+        net->is_resolving_self = false;
+    if (!net->is_stopping && (status < 0 || !list)) {
+        handle_lookup_failure(net, lookup, status < 0 ? status : UV_EAI_NODATA);
+    } else if (!net->is_stopping) {
         struct kap_swim_addr addr = kap_gossip_addr_pick(list);
         addr.port = lookup->port;
         if (lookup->kind == LOOKUP_SELF)
             use_own_addr(net, &addr);
         else if (lookup->kind == LOOKUP_SEED)
             use_seed_addr(net, lookup, &addr);
-        else if (!kap_swim_enabled(net->core))
+        else if (!kap_swim_is_enabled(net->core))
             report_join_failed(net, lookup, "gossip is off: this member is alone");
         else
-            kap_swim_join(net->core, &addr, now_of(net));
+            kap_swim_join(net->core, &addr, get_now_ns(net));
     }
     uv_freeaddrinfo(list);
     kap_free(lookup);
-    if (net->stopping)
-        maybe_stopped(net);
+    if (net->is_stopping)
+        finish_stop_if_idle(net);
     else
-        rearm(net);
+        rearm_timer(net);
 }
 
-static enum kap_status resolve(struct kap_gossip_net *net, const char *text, enum lookup_kind kind, size_t seed,
-                               struct kap_error *err)
+static enum kap_status start_lookup(struct kap_gossip_net *net, const char *text, enum lookup_kind kind, size_t seed,
+                                    struct kap_error *err)
 {
     char host[HOST_BYTES], port[PORT_BYTES];
     int64_t number = 0;
@@ -537,13 +538,13 @@ static enum kap_status resolve(struct kap_gossip_net *net, const char *text, enu
 
 static void resolve_self(struct kap_gossip_net *net)
 {
-    if (net->resolving || now_of(net) < net->resolve_ns)
+    if (net->is_resolving_self || get_now_ns(net) < net->resolve_ns)
         return;
-    net->resolve_ns = now_of(net) + RESOLVE_AGAIN_NS;
-    net->resolving = resolve(net, net->advertise, LOOKUP_SELF, 0, NULL) == KAP_OK;
+    net->resolve_ns = get_now_ns(net) + RESOLVE_AGAIN_NS;
+    net->is_resolving_self = start_lookup(net, net->advertise, LOOKUP_SELF, 0, NULL) == KAP_OK;
 }
 
-static bool anybody_here(const struct kap_gossip_net *net)
+static bool is_any_other_alive(const struct kap_gossip_net *net)
 {
     const struct kap_swim_member *m;
     size_t i = 0;
@@ -555,10 +556,10 @@ static bool anybody_here(const struct kap_gossip_net *net)
 
 /* A seed without a name may be the address of any member: it is tried until it has answered, and again when this
  * member is alone. */
-static bool seed_is_here(const struct kap_gossip_net *net, const struct seed *seed)
+static bool is_seed_present(const struct kap_gossip_net *net, const struct seed *seed)
 {
     if (!seed->name)
-        return seed->joined && anybody_here(net);
+        return seed->was_joined && is_any_other_alive(net);
     const struct kap_swim_member *m = kap_swim_find(net->core, kap_str(seed->name));
     return m && (m->status == KAP_SWIM_ALIVE || m->status == KAP_SWIM_SUSPECT || m == kap_swim_self(net->core));
 }
@@ -566,14 +567,14 @@ static bool seed_is_here(const struct kap_gossip_net *net, const struct seed *se
 /* One missing seed at a time. */
 static void try_seed(struct kap_gossip_net *net)
 {
-    if (net->n_seeds == 0 || !net->wanted_cluster || now_of(net) < net->seed_ns)
+    if (net->n_seeds == 0 || !net->cluster_id || get_now_ns(net) < net->seed_ns)
         return;
-    net->seed_ns = now_of(net) + SEED_EVERY_NS;
+    net->seed_ns = get_now_ns(net) + SEED_EVERY_NS;
     for (size_t i = 0; i < net->n_seeds; i++) {
         const size_t at = net->seed_next++ % net->n_seeds;
-        if (seed_is_here(net, &net->seeds[at]))
+        if (is_seed_present(net, &net->seeds[at]))
             continue;
-        resolve(net, net->seeds[at].addr, LOOKUP_SEED, at, NULL);
+        start_lookup(net, net->seeds[at].addr, LOOKUP_SEED, at, NULL);
         return;
     }
 }
@@ -582,10 +583,10 @@ static void on_timer(uv_timer_t *timer)
 {
     struct kap_gossip_net *net = timer->data;
     sweep_conns(net);
-    kap_swim_tick(net->core, now_of(net));
+    kap_swim_tick(net->core, get_now_ns(net));
     resolve_self(net);
     try_seed(net);
-    rearm(net);
+    rearm_timer(net);
 }
 
 /* ---- start ---- */
@@ -606,7 +607,7 @@ static int bind_to(struct kap_gossip_net *net, const struct sockaddr *at, const 
     static const uint8_t any[sizeof net->bound.ip];
     *ret_what = "UDP";
     net->family = ss.ss_family;
-    net->bound = kap_gossip_addr_of((const struct sockaddr *)&ss);
+    net->bound = kap_gossip_addr_from_sockaddr((const struct sockaddr *)&ss);
     net->port = net->bound.port;
     if (memcmp(net->bound.ip, any, sizeof any) == 0)
         net->bound.n = 0;
@@ -658,8 +659,8 @@ static struct kap_gossip_net *new_net(uv_loop_t *loop, const struct kap_gossip_c
     net->admit = config->admit;
     net->ctx = config->ctx;
     snprintf(net->advertise, sizeof net->advertise, "%s", config->advertise);
-    net->fixed = config->advertise_fixed;
-    net->who = config->who ? kap_strdup(config->who) : NULL;
+    net->is_advertise_fixed = config->is_advertise_fixed;
+    net->http_response = config->http_response ? kap_strdup(config->http_response) : NULL;
     uv_udp_init(loop, &net->udp);
     uv_tcp_init(loop, &net->tcp);
     uv_timer_init(loop, &net->timer);
@@ -685,16 +686,16 @@ enum kap_status kap_gossip_start(uv_loop_t *loop, const struct kap_gossip_config
         kap_gossip_stop(net, NULL, NULL);
         return status;
     }
-    net->resolve_ns = now_of(net);
+    net->resolve_ns = get_now_ns(net);
     resolve_self(net);
-    rearm(net);
+    rearm_timer(net);
     *ret = net;
     return KAP_OK;
 }
 
 void kap_gossip_stop(struct kap_gossip_net *net, void (*stopped)(void *ctx), void *ctx)
 {
-    net->stopping = true;
+    net->is_stopping = true;
     net->stopped = stopped;
     net->stopped_ctx = ctx;
     uv_close((uv_handle_t *)&net->udp, on_handle_closed);
@@ -716,9 +717,9 @@ uint16_t kap_gossip_port(const struct kap_gossip_net *net)
     return net->port;
 }
 
-struct kap_seal *kap_gossip_seal(struct kap_gossip_net *net)
+struct kap_seal *kap_gossip_get_seal(struct kap_gossip_net *net)
 {
-    return kap_swim_seal(net->core);
+    return kap_swim_get_seal(net->core);
 }
 
 struct kap_gossip_stats kap_gossip_stats(const struct kap_gossip_net *net)
@@ -728,31 +729,31 @@ struct kap_gossip_stats kap_gossip_stats(const struct kap_gossip_net *net)
 
 enum kap_status kap_gossip_enable(struct kap_gossip_net *net, const char *cluster_id, struct kap_error *err)
 {
-    if (net->leaving) /* Enabling would announce this member as alive again, and cancel the leave. */
+    if (net->is_leaving) /* Enabling would announce this member as alive again, and cancel the leave. */
         return KAP_OK;
-    char *const wanted = kap_strdup(cluster_id);
-    kap_free(net->wanted_cluster);
-    net->wanted_cluster = wanted;
-    net->seed_ns = now_of(net);
+    char *const copy = kap_strdup(cluster_id);
+    kap_free(net->cluster_id);
+    net->cluster_id = copy;
+    net->seed_ns = get_now_ns(net);
     if (!net->own.current.n)
         choose_own_addr(net);
     else
-        KAP_TRY(kap_swim_enable(net->core, wanted, now_of(net), err));
-    rearm(net);
+        KAP_TRY(kap_swim_enable(net->core, copy, get_now_ns(net), err));
+    rearm_timer(net);
     return KAP_OK;
 }
 
 void kap_gossip_disable(struct kap_gossip_net *net)
 {
-    kap_free(net->wanted_cluster);
-    net->wanted_cluster = NULL;
+    kap_free(net->cluster_id);
+    net->cluster_id = NULL;
     kap_swim_disable(net->core);
-    rearm(net);
+    rearm_timer(net);
 }
 
 enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, struct kap_error *err)
 {
-    return resolve(net, addr, LOOKUP_JOIN, 0, err);
+    return start_lookup(net, addr, LOOKUP_JOIN, 0, err);
 }
 
 void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_seed *seeds, size_t n)
@@ -770,44 +771,44 @@ void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_se
     net->n_seeds = n;
     net->seed_next = 0;
     net->seeds_generation++;
-    net->seed_ns = now_of(net);
-    rearm(net);
+    net->seed_ns = get_now_ns(net);
+    rearm_timer(net);
 }
 
-void kap_gossip_seen_at(struct kap_gossip_net *net, const char *ip)
+void kap_gossip_report_own_ip(struct kap_gossip_net *net, const char *ip)
 {
     struct kap_swim_addr addr;
-    if (!kap_gossip_addr_of_text(ip, &addr) || kap_gossip_addr_is_loopback(&addr))
+    if (!kap_gossip_addr_parse_ip(ip, &addr) || kap_gossip_addr_is_loopback(&addr))
         return;
     net->own.seen = addr;
-    net->own.seen_is_here = kap_gossip_addr_is_here(&addr);
+    net->own.is_seen_local = kap_gossip_addr_is_local(&addr);
     choose_own_addr(net);
-    rearm(net);
+    rearm_timer(net);
 }
 
 void kap_gossip_leave(struct kap_gossip_net *net)
 {
-    net->leaving = true;
-    kap_swim_leave(net->core, now_of(net));
-    rearm(net);
+    net->is_leaving = true;
+    kap_swim_leave(net->core, get_now_ns(net));
+    rearm_timer(net);
 }
 
 enum kap_status kap_gossip_set_tags(struct kap_gossip_net *net, const struct kap_wire_tag *tags, size_t n,
                                     struct kap_error *err)
 {
-    const enum kap_status status = kap_swim_set_tags(net->core, tags, n, now_of(net), err);
-    rearm(net);
+    const enum kap_status status = kap_swim_set_tags(net->core, tags, n, get_now_ns(net), err);
+    rearm_timer(net);
     return status;
 }
 
 void kap_gossip_recheck(struct kap_gossip_net *net)
 {
-    kap_swim_recheck(net->core, now_of(net));
-    rearm(net);
+    kap_swim_recheck(net->core, get_now_ns(net));
+    rearm_timer(net);
 }
 
-void kap_gossip_unreachable(struct kap_gossip_net *net, struct kap_str name)
+void kap_gossip_report_unreachable(struct kap_gossip_net *net, struct kap_str name)
 {
-    kap_swim_unreachable(net->core, name, now_of(net));
-    rearm(net);
+    kap_swim_report_unreachable(net->core, name, get_now_ns(net));
+    rearm_timer(net);
 }

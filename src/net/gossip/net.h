@@ -23,8 +23,8 @@ struct kap_gossip_seed {
 struct kap_gossip_config {
     const char *bind;            /* "host:port", ":9090" for all interfaces */
     const char *advertise;       /* "host:port"; port 0: the bound one */
-    bool advertise_fixed;        /* others reach it, says the operator; else see gossip_addr.h */
-    const char *who;             /* JSON that answers HTTP requests on this port; NULL: there is no answer */
+    bool is_advertise_fixed;     /* others reach it, says the operator; else see gossip_addr.h */
+    const char *http_response;   /* JSON that answers HTTP requests on this port; NULL: there is no answer */
     struct kap_swim_config swim; /* addr is filled in */
     const struct kap_clock *clock;
     /* Called while the core works: look-ups are fine, changes are not. See swim.h. */
@@ -53,15 +53,15 @@ enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, st
 /* Replaces the list; the texts are copied. */
 void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_seed *seeds, size_t n);
 /* Another member reached this machine at this IP address. */
-void kap_gossip_seen_at(struct kap_gossip_net *net, const char *ip);
+void kap_gossip_report_own_ip(struct kap_gossip_net *net, const char *ip);
 /* Final: kap_gossip_enable() has no effect afterwards. */
 void kap_gossip_leave(struct kap_gossip_net *net);
 enum kap_status kap_gossip_set_tags(struct kap_gossip_net *net, const struct kap_wire_tag *tags, size_t n,
                                     struct kap_error *err);
 void kap_gossip_recheck(struct kap_gossip_net *net);
-void kap_gossip_unreachable(struct kap_gossip_net *net, struct kap_str name);
+void kap_gossip_report_unreachable(struct kap_gossip_net *net, struct kap_str name);
 /* Opens the key ring for a change; the next datagram uses it. */
-struct kap_seal *kap_gossip_seal(struct kap_gossip_net *net);
+struct kap_seal *kap_gossip_get_seal(struct kap_gossip_net *net);
 
 struct kap_gossip_stats {
     uint64_t send_errors, streams_accepted, streams_refused, streams_dialled, stream_timeouts, resolve_errors;

@@ -13,7 +13,7 @@ struct aad {
     size_t n;
 };
 
-static struct aad aad_of(const struct kap_seal *s, const char *stream_head)
+static struct aad make_aad(const struct kap_seal *s, const char *stream_head)
 {
     struct aad a = { .n = 0 };
     if (stream_head) {
@@ -88,7 +88,7 @@ void kap_seal_set_keys(struct kap_seal *s, const struct kap_seal_key *keys, size
 
 /* ---- AES-GCM ---- */
 
-static const EVP_CIPHER *cipher_of(const struct kap_seal_key *key)
+static const EVP_CIPHER *get_cipher(const struct kap_seal_key *key)
 {
     return key->n == 16 ? EVP_aes_128_gcm() : key->n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
 }
@@ -102,7 +102,7 @@ static void put_nonce(const struct kap_seal *s, uint8_t *p)
 }
 
 /* Bytes of the sealed form of n bytes of text. */
-static size_t sealed_bytes(const struct kap_seal *s, size_t n)
+static size_t get_sealed_size(const struct kap_seal *s, size_t n)
 {
     const size_t padding = s->send_version0 ? BLOCK - n % BLOCK : 0;
     return 1 + NONCE + n + padding + TAG;
@@ -122,7 +122,7 @@ static void encrypt(const struct kap_seal *s, struct kap_str text, const struct 
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
     int n = 0, done = 0;
     memset(padding, (int)pad, sizeof padding);
-    EVP_EncryptInit_ex(ctx, cipher_of(&s->keys[0]), NULL, s->keys[0].bytes, nonce);
+    EVP_EncryptInit_ex(ctx, get_cipher(&s->keys[0]), NULL, s->keys[0].bytes, nonce);
     if (aad->n)
         EVP_EncryptUpdate(ctx, NULL, &n, aad->p, (int)aad->n);
     EVP_EncryptUpdate(ctx, at, &done, (const uint8_t *)text.p, (int)text.n);
@@ -137,7 +137,7 @@ static void encrypt(const struct kap_seal *s, struct kap_str text, const struct 
     kap_buf_addn(out, tag, TAG);
 }
 
-static bool decrypt_with(const struct kap_seal_key *key, struct kap_str in, const struct aad *aad, uint8_t *out)
+static bool decrypt_with_key(const struct kap_seal_key *key, struct kap_str in, const struct aad *aad, uint8_t *out)
 {
     const uint8_t *p = (const uint8_t *)in.p;
     const size_t text = in.n - 1 - NONCE - TAG;
@@ -145,7 +145,7 @@ static bool decrypt_with(const struct kap_seal_key *key, struct kap_str in, cons
     memcpy(tag, p + in.n - TAG, TAG);
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
     int n = 0;
-    bool good = EVP_DecryptInit_ex(ctx, cipher_of(key), NULL, key->bytes, p + 1) == 1;
+    bool good = EVP_DecryptInit_ex(ctx, get_cipher(key), NULL, key->bytes, p + 1) == 1;
     if (aad->n)
         good = good && EVP_DecryptUpdate(ctx, NULL, &n, aad->p, (int)aad->n) == 1;
     good = good && EVP_DecryptUpdate(ctx, out, &n, p + 1 + NONCE, (int)text) == 1;
@@ -156,7 +156,7 @@ static bool decrypt_with(const struct kap_seal_key *key, struct kap_str in, cons
 }
 
 /* Length without the PKCS#7 padding; SIZE_MAX if the padding is wrong. */
-static size_t unpadded(const uint8_t *p, size_t n)
+static size_t get_unpadded_size(const uint8_t *p, size_t n)
 {
     if (n == 0 || n % BLOCK != 0)
         return SIZE_MAX;
@@ -183,9 +183,9 @@ static enum kap_status decrypt(const struct kap_seal *s, struct kap_str in, cons
     if (!at)
         return kap_fail(err, KAP_ELIMIT, "encrypted message of %zu bytes", n);
     for (size_t i = 0; i < s->n_keys; i++) {
-        if (!decrypt_with(&s->keys[i], in, aad, at))
+        if (!decrypt_with_key(&s->keys[i], in, aad, at))
             continue;
-        const size_t text = version == 0 ? unpadded(at, n) : n;
+        const size_t text = version == 0 ? get_unpadded_size(at, n) : n;
         if (text == SIZE_MAX)
             return kap_fail(err, KAP_EINVAL, "wrong padding");
         scratch->n = text;
@@ -207,7 +207,7 @@ static void put_label(const struct kap_seal *s, struct kap_buf *out)
 }
 
 /* Takes the label off the front. MORE only on streams; false positives cannot occur, 244 is no message type. */
-static enum kap_msgpack_state take_label(const struct kap_seal *s, struct kap_str *in, struct kap_error *err)
+static enum kap_msgpack_state strip_label(const struct kap_seal *s, struct kap_str *in, struct kap_error *err)
 {
     const bool labelled = in->n > 0 && (uint8_t)in->p[0] == KAP_WIRE_LABEL;
     if (!labelled && s->label_n == 0)
@@ -248,14 +248,14 @@ void kap_seal_datagram(const struct kap_seal *s, struct kap_str message, struct 
         kap_buf_add(out, message);
         return;
     }
-    const struct aad aad = aad_of(s, NULL);
+    const struct aad aad = make_aad(s, NULL);
     encrypt(s, message, &aad, out);
 }
 
 enum kap_status kap_open_datagram(const struct kap_seal *s, struct kap_str in, struct kap_buf *scratch,
                                   struct kap_str *ret, struct kap_error *err)
 {
-    switch (take_label(s, &in, err)) {
+    switch (strip_label(s, &in, err)) {
     case KAP_MSGPACK_OK: break;
     case KAP_MSGPACK_MORE: return kap_fail(err, KAP_EINVAL, "cut short in the label");
     case KAP_MSGPACK_BAD: return KAP_EINVAL;
@@ -264,7 +264,7 @@ enum kap_status kap_open_datagram(const struct kap_seal *s, struct kap_str in, s
         *ret = in;
         return KAP_OK;
     }
-    const struct aad aad = aad_of(s, NULL);
+    const struct aad aad = make_aad(s, NULL);
     const enum kap_status status = decrypt(s, in, &aad, scratch, ret, err);
     if (status == KAP_OK || !s->accept_plain)
         return status;
@@ -282,18 +282,18 @@ void kap_seal_stream(const struct kap_seal *s, struct kap_str message, bool dial
         kap_buf_add(out, message);
         return;
     }
-    const size_t n = sealed_bytes(s, message.n);
+    const size_t n = get_sealed_size(s, message.n);
     const char head[STREAM_HEAD] = { KAP_WIRE_ENCRYPT, (char)(n >> 24), (char)(n >> 16), (char)(n >> 8), (char)n };
-    const struct aad aad = aad_of(s, head);
+    const struct aad aad = make_aad(s, head);
     kap_buf_addn(out, head, STREAM_HEAD);
     encrypt(s, message, &aad, out);
 }
 
-enum kap_open_result kap_open_stream(const struct kap_seal *s, struct kap_str in, bool answer, struct kap_buf *scratch,
-                                     struct kap_str *ret, struct kap_error *err)
+enum kap_open_result kap_open_stream(const struct kap_seal *s, struct kap_str in, bool is_response,
+                                     struct kap_buf *scratch, struct kap_str *ret, struct kap_error *err)
 {
-    if (!answer) {
-        const enum kap_msgpack_state state = take_label(s, &in, err);
+    if (!is_response) {
+        const enum kap_msgpack_state state = strip_label(s, &in, err);
         if (state != KAP_MSGPACK_OK)
             return state == KAP_MSGPACK_MORE ? KAP_OPEN_MORE : KAP_OPEN_BAD;
     }
@@ -322,7 +322,7 @@ enum kap_open_result kap_open_stream(const struct kap_seal *s, struct kap_str in
     }
     if (in.n - STREAM_HEAD < n)
         return KAP_OPEN_MORE;
-    const struct aad aad = aad_of(s, in.p);
+    const struct aad aad = make_aad(s, in.p);
     const struct kap_str sealed = kap_strn(in.p + STREAM_HEAD, n);
     return decrypt(s, sealed, &aad, scratch, ret, err) == KAP_OK ? KAP_OPEN_WHOLE : KAP_OPEN_BAD;
 }

@@ -63,7 +63,7 @@ enum kap_open_result {
     KAP_OPEN_BAD,
 };
 /* `answer`: the stream was dialled by us, so no label header is expected. */
-enum kap_open_result kap_open_stream(const struct kap_seal *s, struct kap_str in, bool answer, struct kap_buf *scratch,
-                                     struct kap_str *ret, struct kap_error *err);
+enum kap_open_result kap_open_stream(const struct kap_seal *s, struct kap_str in, bool is_response,
+                                     struct kap_buf *scratch, struct kap_str *ret, struct kap_error *err);
 
 #endif

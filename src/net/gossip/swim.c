@@ -20,7 +20,7 @@ const char *kap_swim_addr_text(const struct kap_swim_addr *a, char out[KAP_SWIM_
     return out;
 }
 
-bool swim_addr_from(struct kap_str ip, uint16_t port, struct kap_swim_addr *ret)
+bool swim_make_addr(struct kap_str ip, uint16_t port, struct kap_swim_addr *ret)
 {
     if (ip.n != 4 && ip.n != 16)
         return false;
@@ -45,7 +45,7 @@ const char *kap_swim_status_name(enum kap_swim_status status)
     return names[status];
 }
 
-struct kap_str kap_swim_tag(const struct kap_swim_member *m, const char *key)
+struct kap_str kap_swim_get_tag(const struct kap_swim_member *m, const char *key)
 {
     for (size_t i = 0; i < m->n_tags; i++)
         if (kap_str_is(m->tags[i].key, key))
@@ -58,7 +58,7 @@ struct kap_str kap_swim_tag(const struct kap_swim_member *m, const char *key)
 void kap_swim_config_init(struct kap_swim_config *c)
 {
     *c = (struct kap_swim_config){
-        .answer_key_queries = true,
+        .allows_key_queries = true,
         .probe_interval_ns = KAP_S,
         .probe_timeout_ns = 500 * KAP_MS,
         .gossip_interval_ns = 200 * KAP_MS,
@@ -84,8 +84,8 @@ void kap_swim_config_init(struct kap_swim_config *c)
 }
 
 /* Our own tags, the cluster's in front. KAP_ELIMIT: too long. */
-static enum kap_status own_meta(const struct kap_swim *s, const struct kap_wire_tag *tags, size_t n,
-                                const char *cluster_id, struct kap_buf *out, struct kap_error *err)
+static enum kap_status encode_own_tags(const struct kap_swim *s, const struct kap_wire_tag *tags, size_t n,
+                                       const char *cluster_id, struct kap_buf *out, struct kap_error *err)
 {
     struct kap_wire_tag all[SWIM_TAGS];
     size_t n_all = 0;
@@ -98,7 +98,7 @@ static enum kap_status own_meta(const struct kap_swim *s, const struct kap_wire_
     return kap_wire_tags_put(out, all, n_all, err);
 }
 
-static void keep_own_tags(struct kap_swim *s, const struct kap_wire_tag *tags, size_t n)
+static void store_own_tags(struct kap_swim *s, const struct kap_wire_tag *tags, size_t n)
 {
     struct kap_arena *arena = kap_arena_new();
     for (size_t i = 0; i < n; i++)
@@ -119,14 +119,14 @@ enum kap_status kap_swim_new(const struct kap_swim_config *c, const struct kap_s
         return kap_fail(err, KAP_EINVAL, "no address to advertise");
     static const char widest_cluster_id[] = "00000000-0000-0000-0000-000000000000";
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
-    KAP_TRY(own_meta(NULL, c->tags, c->n_tags, widest_cluster_id, &meta, err));
+    KAP_TRY(encode_own_tags(NULL, c->tags, c->n_tags, widest_cluster_id, &meta, err));
     struct kap_swim *s = KAP_NEW(struct kap_swim);
     s->cfg = *c;
     s->io = *io;
     s->name = kap_strdup(c->name);
     s->cfg.name = s->name;
     s->cfg.tags = NULL;
-    keep_own_tags(s, c->tags, c->n_tags);
+    store_own_tags(s, c->tags, c->n_tags);
     s->incarnation = c->incarnation;
     s->nodes = kap_map_new();
     s->intents = kap_map_new();
@@ -138,7 +138,7 @@ enum kap_status kap_swim_new(const struct kap_swim_config *c, const struct kap_s
     return KAP_OK;
 }
 
-static void forget_everything(struct kap_swim *s)
+static void clear_state(struct kap_swim *s)
 {
     size_t i = 0;
     struct kap_str key;
@@ -163,7 +163,7 @@ void kap_swim_free(struct kap_swim *s)
 {
     if (!s)
         return;
-    forget_everything(s);
+    clear_state(s);
     kap_map_free(s->nodes);
     kap_map_free(s->intents);
     kap_free(s->ring);
@@ -178,7 +178,7 @@ void kap_swim_free(struct kap_swim *s)
     kap_free(s);
 }
 
-static int64_t random_within(struct kap_swim *s, int64_t interval_ns)
+static int64_t pick_random_delay(struct kap_swim *s, int64_t interval_ns)
 {
     return (int64_t)kap_random_below(&s->random, (uint64_t)interval_ns);
 }
@@ -186,75 +186,76 @@ static int64_t random_within(struct kap_swim *s, int64_t interval_ns)
 enum kap_status kap_swim_enable(struct kap_swim *s, const char *cluster_id, int64_t now_ns, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
-    KAP_TRY(own_meta(s, s->own_tags, s->n_own_tags, cluster_id, &meta, err));
-    if (s->enabled)
+    KAP_TRY(encode_own_tags(s, s->own_tags, s->n_own_tags, cluster_id, &meta, err));
+    if (s->is_enabled)
         kap_swim_disable(s);
     char *const copy = kap_strdup(cluster_id);
     kap_free(s->cluster_id);
     s->cluster_id = copy;
-    s->enabled = true;
+    s->is_enabled = true;
     s->now_ns = s->enabled_ns = now_ns;
     s->leave = LEAVE_NO;
     s->health = 0;
-    s->rival.seconds = 0;
+    s->rival.claims = 0;
     memset(s->refused, 0, sizeof s->refused);
-    s->probe_ns = now_ns + random_within(s, s->cfg.probe_interval_ns);
-    s->gossip_ns = now_ns + random_within(s, s->cfg.gossip_interval_ns);
-    s->push_pull_ns = now_ns + random_within(s, s->cfg.push_pull_interval_ns);
+    s->probe_ns = now_ns + pick_random_delay(s, s->cfg.probe_interval_ns);
+    s->gossip_ns = now_ns + pick_random_delay(s, s->cfg.gossip_interval_ns);
+    s->push_pull_ns = now_ns + pick_random_delay(s, s->cfg.push_pull_interval_ns);
     s->reconnect_ns = now_ns + s->cfg.reconnect_interval_ns;
-    s->heal_ns = now_ns + random_within(s, s->cfg.heal_interval_ns);
+    s->heal_ns = now_ns + pick_random_delay(s, s->cfg.heal_interval_ns);
     s->reap_ns = now_ns + s->cfg.reap_interval_ns;
     s->suspicion_ns = INT64_MAX;
     s->send_all_ns = now_ns;
-    s->report = false;
+    s->is_send_all_due = false;
     s->self = swim_node_new(s, kap_str(s->name));
     s->self->pub.addr = s->cfg.addr;
     s->self->vsn = swim_vsn;
     s->self->pub.incarnation = ++s->incarnation;
     swim_set_meta(s->self, kap_buf_str(&meta));
     swim_set_state(s, s->self, KAP_WIRE_STATE_ALIVE);
-    swim_set_serf(s, s->self, SERF_ALIVE);
+    swim_set_serf_status(s, s->self, SERF_ALIVE);
     swim_broadcast_alive(s, s->self);
     return KAP_OK;
 }
 
 void kap_swim_disable(struct kap_swim *s)
 {
-    if (!s->enabled)
+    if (!s->is_enabled)
         return;
     if (s->leave != LEAVE_NO && s->leave != LEAVE_DONE)
         swim_finish_leave(s); /* The caller of kap_swim_leave() waits for the event. */
-    s->enabled = false;
-    forget_everything(s);
+    s->is_enabled = false;
+    clear_state(s);
 }
 
-bool kap_swim_enabled(const struct kap_swim *s)
+bool kap_swim_is_enabled(const struct kap_swim *s)
 {
-    return s->enabled;
+    return s->is_enabled;
 }
 
 /* ---- wishes ---- */
 
 void kap_swim_join(struct kap_swim *s, const struct kap_swim_addr *addr, int64_t now_ns)
 {
-    if (!s->enabled || s->leave != LEAVE_NO)
+    if (!s->is_enabled || s->leave != LEAVE_NO)
         return;
     s->now_ns = now_ns;
-    swim_push_pull(s, addr, true, true);
+    swim_start_push_pull(s, addr, true, true);
 }
 
 enum kap_status kap_swim_set_tags(struct kap_swim *s, const struct kap_wire_tag *tags, size_t n, int64_t now_ns,
                                   struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
-    KAP_TRY(own_meta(s, tags, n, s->enabled ? s->cluster_id : "00000000-0000-0000-0000-000000000000", &meta, err));
-    keep_own_tags(s, tags, n);
-    if (!s->enabled)
+    KAP_TRY(encode_own_tags(s, tags, n, s->is_enabled ? s->cluster_id : "00000000-0000-0000-0000-000000000000", &meta,
+                            err));
+    store_own_tags(s, tags, n);
+    if (!s->is_enabled)
         return KAP_OK;
     s->now_ns = now_ns;
     swim_set_meta(s->self, kap_buf_str(&meta));
     swim_announce_self(s);
-    swim_emit(s, KAP_SWIM_EV_UPDATED, s->self, NULL, "");
+    swim_emit_event(s, KAP_SWIM_EV_UPDATED, s->self, NULL, "");
     return KAP_OK;
 }
 
@@ -263,12 +264,12 @@ void kap_swim_set_addr(struct kap_swim *s, const struct kap_swim_addr *addr, int
     if (kap_swim_addr_eq(&s->cfg.addr, addr))
         return;
     s->cfg.addr = *addr;
-    if (!s->enabled)
+    if (!s->is_enabled)
         return;
     s->now_ns = now_ns;
     s->self->pub.addr = *addr;
     swim_reclaim_name(s, s->incarnation);
-    swim_emit(s, KAP_SWIM_EV_UPDATED, s->self, NULL, "");
+    swim_emit_event(s, KAP_SWIM_EV_UPDATED, s->self, NULL, "");
 }
 
 void kap_swim_recheck(struct kap_swim *s, int64_t now_ns)
@@ -282,30 +283,30 @@ void kap_swim_recheck(struct kap_swim *s, int64_t now_ns)
         if (node == s->self)
             continue;
         enum kap_swim_role role;
-        const char *why = swim_refusal(s, key, kap_strn(node->meta, node->meta_n), &role);
+        const char *why = swim_check_admission(s, key, kap_strn(node->meta, node->meta_n), &role);
         if (why) {
             const struct kap_swim_addr addr = node->pub.addr;
             swim_note_refused(s, key, &addr, why);
             swim_erase(s, node, true);
         } else if (role != node->pub.role) {
             node->pub.role = role;
-            swim_emit(s, KAP_SWIM_EV_UPDATED, node, NULL, "");
+            swim_emit_event(s, KAP_SWIM_EV_UPDATED, node, NULL, "");
         }
     }
 }
 
 enum kap_status kap_swim_forget(struct kap_swim *s, const char *name, int64_t now_ns, struct kap_error *err)
 {
-    struct swim_node *node = s->enabled ? swim_find(s, kap_str(name)) : NULL;
+    struct swim_node *node = s->is_enabled ? swim_find(s, kap_str(name)) : NULL;
     if (!node || node == s->self)
         return kap_fail(err, KAP_ENOTFOUND, "no such member: %s", name);
     s->now_ns = now_ns;
-    swim_serf_leave_intent(s, kap_str(name), true);
+    swim_serf_announce_leave(s, kap_str(name), true);
     swim_erase(s, node, true);
     return KAP_OK;
 }
 
-struct kap_seal *kap_swim_seal(struct kap_swim *s)
+struct kap_seal *kap_swim_get_seal(struct kap_swim *s)
 {
     return &s->cfg.seal;
 }
@@ -317,7 +318,7 @@ static int64_t earliest(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-bool swim_node_failed(const struct swim_node *node)
+bool swim_has_failed(const struct swim_node *node)
 {
     return node->serf == SERF_FAILED;
 }
@@ -334,21 +335,21 @@ size_t swim_count(const struct kap_swim *s, bool (*want)(const struct swim_node 
 
 int64_t kap_swim_deadline(const struct kap_swim *s)
 {
-    if (!s->enabled)
+    if (!s->is_enabled)
         return INT64_MAX;
     int64_t at = earliest(s->probe_ns, s->push_pull_ns);
     at = earliest(at, earliest(s->reap_ns, s->suspicion_ns));
     at = earliest(at, earliest(s->reconnect_ns, s->heal_ns));
-    if (s->probe.running)
-        at = earliest(at, s->probe.indirect ? s->probe.end_ns : s->probe.indirect_ns);
-    if (swim_queued(s))
+    if (s->probe.is_running)
+        at = earliest(at, s->probe.is_indirect ? s->probe.end_ns : s->probe.indirect_ns);
+    if (swim_has_broadcasts(s))
         at = earliest(at, s->gossip_ns);
-    if (s->report)
+    if (s->is_send_all_due)
         at = earliest(at, s->send_all_ns);
     for (size_t i = 0; i < s->n_pings; i++)
-        at = earliest(at, s->pings[i].until_ns);
+        at = earliest(at, s->pings[i].deadline_ns);
     for (size_t i = 0; i < s->n_streams; i++)
-        at = earliest(at, s->streams[i].until_ns);
+        at = earliest(at, s->streams[i].deadline_ns);
     if (s->leave == LEAVE_INTENT || s->leave == LEAVE_DEAD || s->leave == LEAVE_LINGER)
         at = earliest(at, s->leave_ns);
     return at;
@@ -360,7 +361,7 @@ static void reconnect_tick(struct kap_swim *s)
     if (s->now_ns < s->reconnect_ns)
         return;
     s->reconnect_ns = s->now_ns + s->cfg.reconnect_interval_ns;
-    const size_t failed = swim_count(s, swim_node_failed);
+    const size_t failed = swim_count(s, swim_has_failed);
     if (failed == 0 || s->leave != LEAVE_NO)
         return;
     const size_t others = kap_map_len(s->nodes) - failed;
@@ -371,10 +372,10 @@ static void reconnect_tick(struct kap_swim *s)
     void *value;
     while (kap_map_next(s->nodes, &i, &key, &value)) {
         const struct swim_node *const node = value;
-        if (!swim_node_failed(node) || skip-- > 0)
+        if (!swim_has_failed(node) || skip-- > 0)
             continue;
         s->stats.reconnects++;
-        swim_push_pull(s, &node->pub.addr, true, false);
+        swim_start_push_pull(s, &node->pub.addr, true, false);
         return;
     }
 }
@@ -398,7 +399,7 @@ static void reap_tick(struct kap_swim *s)
 }
 
 /* We slept (SIGSTOP, a suspended machine, an overloaded loop): what ran out meanwhile says nothing about others. */
-static void forgive_lateness(struct kap_swim *s, int64_t late_ns)
+static void compensate_for_pause(struct kap_swim *s, int64_t late_ns)
 {
     if (late_ns < s->cfg.probe_timeout_ns)
         return;
@@ -406,7 +407,7 @@ static void forgive_lateness(struct kap_swim *s, int64_t late_ns)
     s->suspicion_ns = INT64_MAX;
     for (size_t i = 0; i < s->n_ring; i++) {
         struct swim_suspicion *const sus = &s->ring[i]->suspicion;
-        if (!sus->running)
+        if (!sus->is_running)
             continue;
         sus->start_ns += late_ns;
         sus->fire_ns += late_ns;
@@ -416,11 +417,11 @@ static void forgive_lateness(struct kap_swim *s, int64_t late_ns)
 
 void kap_swim_tick(struct kap_swim *s, int64_t now_ns)
 {
-    if (!s->enabled)
+    if (!s->is_enabled)
         return;
     const int64_t due_ns = kap_swim_deadline(s);
     s->now_ns = now_ns;
-    forgive_lateness(s, now_ns - due_ns);
+    compensate_for_pause(s, now_ns - due_ns);
     swim_fire_suspicions(s);
     swim_pings_tick(s);
     swim_streams_tick(s);
@@ -467,8 +468,8 @@ struct kap_swim_stats kap_swim_stats(const struct kap_swim *s)
     return stats;
 }
 
-void swim_emit(struct kap_swim *s, enum kap_swim_event_kind kind, const struct swim_node *node,
-               const struct kap_swim_addr *addr, const char *text)
+void swim_emit_event(struct kap_swim *s, enum kap_swim_event_kind kind, const struct swim_node *node,
+                     const struct kap_swim_addr *addr, const char *text)
 {
     struct kap_swim_event ev = { .kind = kind, .member = node ? &node->pub : NULL, .text = text };
     if (addr)
@@ -488,8 +489,9 @@ unsigned swim_retransmit_limit(const struct kap_swim *s, size_t n)
     return s->cfg.retransmit_mult * digits;
 }
 
-size_t swim_pick(struct kap_swim *s, size_t n, struct swim_node **out,
-                 bool (*want)(const struct kap_swim *s, const struct swim_node *node, const void *arg), const void *arg)
+size_t swim_pick_random(struct kap_swim *s, size_t n, struct swim_node **out,
+                        bool (*want)(const struct kap_swim *s, const struct swim_node *node, const void *arg),
+                        const void *arg)
 {
     size_t seen = 0;
     for (size_t i = 0; i < s->n_ring; i++) {

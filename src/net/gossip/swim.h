@@ -58,11 +58,11 @@ struct kap_swim_member {
     uint32_t incarnation;
     const struct kap_wire_tag *tags;
     size_t n_tags;
-    unsigned detours; /* consecutive probes that it answered only through another member or by TCP */
+    unsigned indirect_acks; /* consecutive probes that it answered only through another member or by TCP */
 };
 
 /* The value of a tag; p == NULL: not there. */
-struct kap_str kap_swim_tag(const struct kap_swim_member *m, const char *key);
+struct kap_str kap_swim_get_tag(const struct kap_swim_member *m, const char *key);
 
 enum kap_swim_event_kind {
     KAP_SWIM_EV_ALIVE,     /* new, or back from failed or left */
@@ -71,16 +71,16 @@ enum kap_swim_event_kind {
     KAP_SWIM_EV_RECOVERED, /* a suspect refuted */
     KAP_SWIM_EV_LEAVING,   /* announced that it will leave */
     KAP_SWIM_EV_LEFT,
-    KAP_SWIM_EV_FAILED,      /* text: who said so */
-    KAP_SWIM_EV_REAPED,      /* forgotten; the member is gone after this */
-    KAP_SWIM_EV_REFUSED,     /* addr, text: why; no member. Another cluster, a wrong key, not welcome */
-    KAP_SWIM_EV_CONFLICT,    /* member: the known one, or ourselves; addr: who else claims the name */
-    KAP_SWIM_EV_JOINED,      /* addr answered our join */
-    KAP_SWIM_EV_JOIN_FAILED, /* addr, text: why */
-    KAP_SWIM_EV_REFUTED,     /* we were accused and said no; text: the accuser */
-    KAP_SWIM_EV_KEYS,        /* a peer's key query changed our ring */
-    KAP_SWIM_EV_LEAVE_DONE,  /* the leave that was asked for is complete */
-    KAP_SWIM_EV_OUSTED,      /* who claims our name at addr was there first and stays: this process must go */
+    KAP_SWIM_EV_FAILED,       /* text: who said so */
+    KAP_SWIM_EV_REAPED,       /* forgotten; the member is gone after this */
+    KAP_SWIM_EV_REFUSED,      /* addr, text: why; no member. Another cluster, a wrong key, not welcome */
+    KAP_SWIM_EV_CONFLICT,     /* member: the known one, or ourselves; addr: who else claims the name */
+    KAP_SWIM_EV_JOINED,       /* addr answered our join */
+    KAP_SWIM_EV_JOIN_FAILED,  /* addr, text: why */
+    KAP_SWIM_EV_REFUTED,      /* we were accused and said no; text: the accuser */
+    KAP_SWIM_EV_KEYS_CHANGED, /* a peer's key query changed our ring */
+    KAP_SWIM_EV_LEAVE_DONE,   /* the leave that was asked for is complete */
+    KAP_SWIM_EV_NAME_LOST,    /* who claims our name at addr was there first and stays: this process must go */
 };
 
 struct kap_swim_event {
@@ -94,7 +94,7 @@ struct kap_swim_io {
     /* Sends one datagram from the gossip port. */
     void (*send)(void *ctx, const struct kap_swim_addr *to, struct kap_str bytes);
     /* Dials a stream, writes `bytes`, reads the answer. The driver reports each read with
-     * kap_swim_stream_answer() and anything that ends it, also the deadline, with kap_swim_stream_failed(). */
+     * kap_swim_handle_response() and anything that ends it, also the deadline, with kap_swim_handle_stream_error(). */
     void (*dial)(void *ctx, uint64_t stream, const struct kap_swim_addr *to, struct kap_str bytes, int64_t deadline_ns);
     /* Answers on a stream that a peer dialled; the driver closes it once the bytes are written. */
     void (*reply)(void *ctx, uint64_t conn, struct kap_str bytes);
@@ -112,7 +112,7 @@ struct kap_swim_config {
     uint64_t seed;
     uint32_t incarnation; /* last one known from an earlier life, 0: none */
     struct kap_seal seal;
-    bool answer_key_queries; /* let `serf keys` list and change the ring */
+    bool allows_key_queries; /* let `serf keys` list and change the ring */
 
     /* Timing: the LAN profile, see kap_swim_config_init(). */
     int64_t probe_interval_ns, probe_timeout_ns, gossip_interval_ns, gossip_to_dead_ns, push_pull_interval_ns;
@@ -138,7 +138,7 @@ void kap_swim_free(struct kap_swim *s);
  * cluster_id "" gossips without a cluster tag (and refuses those who have one). */
 enum kap_status kap_swim_enable(struct kap_swim *s, const char *cluster_id, int64_t now_ns, struct kap_error *err);
 void kap_swim_disable(struct kap_swim *s); /* forgets all other members, and sends nothing */
-bool kap_swim_enabled(const struct kap_swim *s);
+bool kap_swim_is_enabled(const struct kap_swim *s);
 
 /* Exchanges member lists with the process at addr; the result is an event. */
 void kap_swim_join(struct kap_swim *s, const struct kap_swim_addr *addr, int64_t now_ns);
@@ -152,13 +152,14 @@ void kap_swim_set_addr(struct kap_swim *s, const struct kap_swim_addr *addr, int
 /* Asks admit() again about everybody: after the list of members changed. Refused ones are forgotten. */
 void kap_swim_recheck(struct kap_swim *s, int64_t now_ns);
 /* Another connection to the member has failed too. It is suspected at once, and has only the shortest time to refute that. */
-void kap_swim_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns);
+void kap_swim_report_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns);
 /* Erases a removed member here and at stock peers. KAP_ENOTFOUND. */
 enum kap_status kap_swim_forget(struct kap_swim *s, const char *name, int64_t now_ns, struct kap_error *err);
 /* The key ring; change it through kap_seal_*(). */
-struct kap_seal *kap_swim_seal(struct kap_swim *s);
+struct kap_seal *kap_swim_get_seal(struct kap_swim *s);
 
-void kap_swim_datagram(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str bytes, int64_t now_ns);
+void kap_swim_handle_datagram(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str bytes,
+                              int64_t now_ns);
 
 enum kap_swim_stream_state { KAP_SWIM_STREAM_MORE, KAP_SWIM_STREAM_DONE };
 /* What the driver keeps for each stream that a peer dialled; starts as KAP_SWIM_INBOUND_START. */
@@ -168,13 +169,13 @@ struct kap_swim_inbound {
 #define KAP_SWIM_INBOUND_START ((struct kap_swim_inbound){ .scan = KAP_WIRE_SCAN_START })
 /* `bytes`: all that came on the stream so far. DONE: an answer, if there is one, was given to io.reply() with
  * `conn`; without one the driver closes. */
-enum kap_swim_stream_state kap_swim_stream_request(struct kap_swim *s, struct kap_swim_inbound *in, uint64_t conn,
+enum kap_swim_stream_state kap_swim_handle_request(struct kap_swim *s, struct kap_swim_inbound *in, uint64_t conn,
                                                    const struct kap_swim_addr *from, struct kap_str bytes,
                                                    int64_t now_ns);
 /* The same for a stream that the core dialled. DONE: the driver closes it; nothing more about it is reported. */
-enum kap_swim_stream_state kap_swim_stream_answer(struct kap_swim *s, uint64_t stream, struct kap_str bytes,
-                                                  int64_t now_ns);
-void kap_swim_stream_failed(struct kap_swim *s, uint64_t stream, const char *why, int64_t now_ns);
+enum kap_swim_stream_state kap_swim_handle_response(struct kap_swim *s, uint64_t stream, struct kap_str bytes,
+                                                    int64_t now_ns);
+void kap_swim_handle_stream_error(struct kap_swim *s, uint64_t stream, const char *why, int64_t now_ns);
 
 /* Runs whatever is due. Call at kap_swim_deadline() or later; INT64_MAX: nothing will ever be due. The deadline
  * moves with every input. */
@@ -193,7 +194,7 @@ struct kap_swim_stats {
     uint64_t unsealed;                   /* of these: our keys do not open them */
     uint64_t refused;                    /* strangers of another cluster, or whom admit() refused */
     uint64_t probes, probes_failed, indirect_probes, tcp_probes_answered, relays;
-    uint64_t suspicions, suspicions_heard, refutations, failures;
+    uint64_t suspicions, suspicions_started, refutations, failures;
     uint64_t rounds, told; /* gossip rounds with changes to send, and datagrams in them */
     uint64_t push_pulls, push_pulls_served, reconnects, conflicts, queue_dropped;
     uint64_t queued; /* broadcasts waiting now */

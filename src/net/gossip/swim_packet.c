@@ -3,9 +3,9 @@
 
 /* ---- out ---- */
 
-void swim_queue(struct kap_swim *s, enum swim_queue queue, struct kap_str key, struct kap_str message)
+void swim_queue_broadcast(struct kap_swim *s, enum swim_queue queue, struct kap_str key, struct kap_str message)
 {
-    if (!swim_queued(s) && s->gossip_ns <= s->now_ns) {
+    if (!swim_has_broadcasts(s) && s->gossip_ns <= s->now_ns) {
         /* Missed ticks are skipped; the interval stays the same. */
         const int64_t missed = (s->now_ns - s->gossip_ns) / s->cfg.gossip_interval_ns + 1;
         s->gossip_ns += missed * s->cfg.gossip_interval_ns;
@@ -13,7 +13,7 @@ void swim_queue(struct kap_swim *s, enum swim_queue queue, struct kap_str key, s
     kap_broadcasts_put(&s->queues[queue], key, message);
 }
 
-bool swim_queued(const struct kap_swim *s)
+bool swim_has_broadcasts(const struct kap_swim *s)
 {
     for (int i = 0; i < N_QUEUES; i++)
         if (s->queues[i].n > 0)
@@ -21,15 +21,15 @@ bool swim_queued(const struct kap_swim *s)
     return false;
 }
 
-static void pick_broadcasts(struct kap_swim *s)
+static void add_broadcasts(struct kap_swim *s)
 {
     const unsigned members = swim_retransmit_limit(s, s->n_ring);
     const unsigned serf = swim_retransmit_limit(s, kap_map_len(s->nodes));
     for (int i = 0; i < N_QUEUES; i++)
-        kap_broadcasts_pick(&s->queues[i], &s->packet, i == QUEUE_MEMBERS ? members : serf);
+        kap_broadcasts_fill_packet(&s->queues[i], &s->packet, i == QUEUE_MEMBERS ? members : serf);
 }
 
-static size_t packet_room(const struct kap_swim *s)
+static size_t get_packet_capacity(const struct kap_swim *s)
 {
     return KAP_WIRE_PACKET_BYTES - kap_seal_overhead(&s->cfg.seal);
 }
@@ -55,29 +55,29 @@ static void send_packet(struct kap_swim *s, const struct kap_swim_addr *to, bool
 
 void swim_send_piggyback(struct kap_swim *s, const struct kap_swim_addr *to, struct kap_str message)
 {
-    kap_packet_start(&s->packet, packet_room(s));
+    kap_packet_start(&s->packet, get_packet_capacity(s));
     kap_packet_add(&s->packet, message);
-    pick_broadcasts(s);
+    add_broadcasts(s);
     send_packet(s, to, false);
 }
 
 void swim_send_bare(struct kap_swim *s, const struct kap_swim_addr *to, struct kap_str message, bool crc)
 {
-    kap_packet_start(&s->packet, packet_room(s));
+    kap_packet_start(&s->packet, get_packet_capacity(s));
     kap_packet_add(&s->packet, message);
     send_packet(s, to, crc);
 }
 
 void swim_send_pair(struct kap_swim *s, const struct kap_swim_addr *to, struct kap_str a, struct kap_str b)
 {
-    kap_packet_start(&s->packet, packet_room(s));
+    kap_packet_start(&s->packet, get_packet_capacity(s));
     kap_packet_add(&s->packet, a);
     kap_packet_add(&s->packet, b);
     send_packet(s, to, true);
 }
 
 /* Alive, suspect, or dead for so short a time that it may want to refute; never left ones. */
-static bool wants_gossip(const struct kap_swim *s, const struct swim_node *node, const void *arg)
+static bool is_gossip_target(const struct kap_swim *s, const struct swim_node *node, const void *arg)
 {
     (void)arg;
     switch (node->state) {
@@ -91,17 +91,17 @@ static bool wants_gossip(const struct kap_swim *s, const struct swim_node *node,
 
 void swim_gossip_tick(struct kap_swim *s)
 {
-    if (s->now_ns < s->gossip_ns || !swim_queued(s))
+    if (s->now_ns < s->gossip_ns || !swim_has_broadcasts(s))
         return;
-    const int64_t beats = (s->now_ns - s->gossip_ns) / s->cfg.gossip_interval_ns + 1;
-    s->gossip_ns += beats * s->cfg.gossip_interval_ns;
+    const int64_t intervals = (s->now_ns - s->gossip_ns) / s->cfg.gossip_interval_ns + 1;
+    s->gossip_ns += intervals * s->cfg.gossip_interval_ns;
     struct swim_node *to[16];
-    const size_t n = swim_pick(s, KAP_MIN(s->cfg.gossip_nodes, KAP_COUNT(to)), to, wants_gossip, NULL);
+    const size_t n = swim_pick_random(s, KAP_MIN(s->cfg.gossip_nodes, KAP_COUNT(to)), to, is_gossip_target, NULL);
     s->stats.rounds += n > 0;
-    for (size_t i = 0; i < n && swim_queued(s); i++) {
+    for (size_t i = 0; i < n && swim_has_broadcasts(s); i++) {
         s->stats.told++;
-        kap_packet_start(&s->packet, packet_room(s));
-        pick_broadcasts(s);
+        kap_packet_start(&s->packet, get_packet_capacity(s));
+        add_broadcasts(s);
         send_packet(s, &to[i]->pub.addr, to[i]->vsn.n > 1 && to[i]->vsn.v[1] >= 5);
     }
 }
@@ -166,7 +166,7 @@ static void dispatch_type(struct inbound *in, enum kap_wire_type type, struct ka
         return;
     case KAP_WIRE_COMPOUND: kap_wire_compound_get(body, dispatch_part, in); return;
     case KAP_WIRE_COMPRESS: dispatch_compressed(in, body); return;
-    case KAP_WIRE_USER: swim_serf_message(s, body, in->from); return;
+    case KAP_WIRE_USER: swim_handle_serf_message(s, body, in->from); return;
     case KAP_WIRE_PUSH_PULL:
     case KAP_WIRE_ENCRYPT:
     case KAP_WIRE_CRC:
@@ -188,9 +188,10 @@ static void dispatch(struct inbound *in, struct kap_str message)
     in->depth--;
 }
 
-void kap_swim_datagram(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str bytes, int64_t now_ns)
+void kap_swim_handle_datagram(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str bytes,
+                              int64_t now_ns)
 {
-    if (!s->enabled)
+    if (!s->is_enabled)
         return;
     s->now_ns = now_ns;
     s->stats.datagrams_in++;
@@ -199,7 +200,7 @@ void kap_swim_datagram(struct kap_swim *s, const struct kap_swim_addr *from, str
     struct kap_error err;
     if (kap_open_datagram(&s->cfg.seal, bytes, &s->open_buf, &plain, &err) != KAP_OK) {
         s->stats.bad_datagrams++;
-        swim_note_unsealed(s, from, err.msg);
+        swim_note_decrypt_error(s, from, err.msg);
         return;
     }
     if (!kap_wire_crc_get(plain, &plain)) {

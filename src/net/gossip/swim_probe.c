@@ -1,7 +1,7 @@
 /* The failure detector: direct, indirect and TCP probes, pings for others, and the health score of Lifeguard. */
 #include "net/gossip/swim_impl.h"
 
-void swim_health(struct kap_swim *s, int delta)
+void swim_adjust_health(struct kap_swim *s, int delta)
 {
     const int top = (int)s->cfg.health_max - 1;
     int health = (int)s->health + delta;
@@ -39,7 +39,7 @@ static void start_probe(struct kap_swim *s, struct swim_node *target)
 {
     s->stats.probes++;
     s->probe = (struct swim_probe){
-        .running = true,
+        .is_running = true,
         .target = target,
         .seq = ++s->seq,
         .indirect_ns = s->now_ns + s->cfg.probe_timeout_ns,
@@ -53,13 +53,13 @@ static void start_probe(struct kap_swim *s, struct swim_node *target)
         swim_send_piggyback(s, &target->pub.addr, kap_buf_str(&ping));
 }
 
-static bool is_helper(const struct kap_swim *s, const struct swim_node *node, const void *target)
+static bool can_be_helper(const struct kap_swim *s, const struct swim_node *node, const void *target)
 {
     (void)s;
     return node->state == KAP_WIRE_STATE_ALIVE && node != target;
 }
 
-static bool speaks(const struct swim_node *node, uint8_t protocol)
+static bool supports_protocol(const struct swim_node *node, uint8_t protocol)
 {
     return node->vsn.n > 1 && node->vsn.v[1] >= protocol;
 }
@@ -68,12 +68,12 @@ static void probe_indirectly(struct kap_swim *s)
 {
     struct swim_probe *const probe = &s->probe;
     struct swim_node *helpers[8];
-    const size_t wanted = s->cfg.faults.no_indirect ? 0 : KAP_MIN(s->cfg.indirect_probes, KAP_COUNT(helpers));
-    const size_t n = swim_pick(s, wanted, helpers, is_helper, probe->target);
-    probe->indirect = true;
+    const size_t max_helpers = s->cfg.faults.no_indirect ? 0 : KAP_MIN(s->cfg.indirect_probes, KAP_COUNT(helpers));
+    const size_t n = swim_pick_random(s, max_helpers, helpers, can_be_helper, probe->target);
+    probe->is_indirect = true;
     for (size_t i = 0; i < n; i++) {
-        const bool nack = speaks(helpers[i], 4);
-        const struct kap_wire_indirect_ping ask = {
+        const bool nack = supports_protocol(helpers[i], 4);
+        const struct kap_wire_indirect_ping request = {
             .nack = nack,
             .node = swim_name(probe->target),
             .target = swim_addr_ip(&probe->target->pub.addr),
@@ -84,26 +84,26 @@ static void probe_indirectly(struct kap_swim *s)
             .source_port = s->self->pub.addr.port,
         };
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        kap_wire_put(&b, KAP_WIRE_INDIRECT_PING, &kap_wire_indirect_ping_desc, &ask);
+        kap_wire_put(&b, KAP_WIRE_INDIRECT_PING, &kap_wire_indirect_ping_desc, &request);
         s->stats.indirect_probes++;
         probe->nacks_expected += nack;
         swim_send_piggyback(s, &helpers[i]->pub.addr, kap_buf_str(&b));
     }
-    if (!s->cfg.faults.no_indirect && speaks(probe->target, 3))
-        probe->tcp_stream = swim_tcp_ping(s, probe->target, probe->seq, probe->end_ns);
+    if (!s->cfg.faults.no_indirect && supports_protocol(probe->target, 3))
+        probe->tcp_stream = swim_start_tcp_ping(s, probe->target, probe->seq, probe->end_ns);
 }
 
 /* ---- the course of a probe ---- */
 
-static void probe_failed(struct kap_swim *s)
+static void fail_probe(struct kap_swim *s)
 {
     struct swim_probe *const probe = &s->probe;
     struct swim_node *const target = probe->target;
     s->stats.probes_failed++;
     if (probe->nacks_expected > 0)
-        swim_health(s, (int)probe->nacks_expected - (int)KAP_MIN(probe->nacks, probe->nacks_expected));
+        swim_adjust_health(s, (int)probe->nacks_expected - (int)KAP_MIN(probe->nacks, probe->nacks_expected));
     else
-        swim_health(s, 1);
+        swim_adjust_health(s, 1);
     const struct kap_wire_accusation a = { .from = swim_name(s->self),
                                            .node = swim_name(target),
                                            .incarnation = target->pub.incarnation };
@@ -112,33 +112,33 @@ static void probe_failed(struct kap_swim *s)
     swim_handle_suspect(s, &a);
 }
 
-static void probe_end(struct kap_swim *s)
+static void end_probe(struct kap_swim *s)
 {
-    if (!s->probe.tcp_answered) {
-        probe_failed(s);
+    if (!s->probe.has_tcp_ack) {
+        fail_probe(s);
         return;
     }
     /* Only UDP seems to be blocked. */
     s->stats.tcp_probes_answered++;
-    s->probe.target->pub.detours++;
+    s->probe.target->pub.indirect_acks++;
     s->probe = (struct swim_probe){ 0 };
-    swim_health(s, -1);
+    swim_adjust_health(s, -1);
 }
 
-void swim_tcp_ping_done(struct kap_swim *s, uint64_t stream, bool answered)
+void swim_finish_tcp_ping(struct kap_swim *s, uint64_t stream, bool answered)
 {
-    if (s->probe.running && s->probe.tcp_stream == stream)
-        s->probe.tcp_answered = answered;
+    if (s->probe.is_running && s->probe.tcp_stream == stream)
+        s->probe.has_tcp_ack = answered;
 }
 
 /* At the end of a round: removes members that left long ago, and shuffles. */
-static void new_round(struct kap_swim *s)
+static void start_round(struct kap_swim *s)
 {
     for (size_t i = s->n_ring; i-- > 0;) {
         struct swim_node *const node = s->ring[i];
         const bool gone = node->state == KAP_WIRE_STATE_DEAD || node->state == KAP_WIRE_STATE_LEFT;
         if (gone && node != s->self && s->now_ns - node->state_ns > s->cfg.gossip_to_dead_ns)
-            swim_unlist(s, node);
+            swim_remove_from_ring(s, node);
     }
     for (size_t i = s->n_ring; i > 1; i--) {
         const size_t j = (size_t)kap_random_below(&s->random, i);
@@ -147,16 +147,16 @@ static void new_round(struct kap_swim *s)
         s->ring[i - 1] = other;
     }
     for (size_t i = 0; i < s->n_ring; i++)
-        s->ring[i]->ring_at = i;
+        s->ring[i]->ring_index = i;
     s->ring_next = 0;
 }
 
-static struct swim_node *next_target(struct kap_swim *s)
+static struct swim_node *pick_next_target(struct kap_swim *s)
 {
     const size_t n = s->n_ring;
     for (size_t seen = 0; seen <= n; seen++) {
         if (s->ring_next >= s->n_ring)
-            new_round(s);
+            start_round(s);
         if (s->n_ring == 0)
             return NULL;
         struct swim_node *const node = s->ring[s->ring_next++];
@@ -168,15 +168,15 @@ static struct swim_node *next_target(struct kap_swim *s)
 
 void swim_probe_tick(struct kap_swim *s)
 {
-    if (s->probe.running && !s->probe.indirect && s->now_ns >= s->probe.indirect_ns)
+    if (s->probe.is_running && !s->probe.is_indirect && s->now_ns >= s->probe.indirect_ns)
         probe_indirectly(s);
-    if (s->probe.running && s->now_ns >= s->probe.end_ns)
-        probe_end(s);
+    if (s->probe.is_running && s->now_ns >= s->probe.end_ns)
+        end_probe(s);
     if (s->now_ns < s->probe_ns)
         return;
-    const int64_t beats = (s->now_ns - s->probe_ns) / s->cfg.probe_interval_ns + 1;
-    s->probe_ns += beats * s->cfg.probe_interval_ns;
-    struct swim_node *target = s->probe.running ? NULL : next_target(s);
+    const int64_t intervals = (s->now_ns - s->probe_ns) / s->cfg.probe_interval_ns + 1;
+    s->probe_ns += intervals * s->cfg.probe_interval_ns;
+    struct swim_node *target = s->probe.is_running ? NULL : pick_next_target(s);
     if (target)
         start_probe(s, target);
 }
@@ -184,10 +184,10 @@ void swim_probe_tick(struct kap_swim *s)
 /* ---- answering ---- */
 
 /* Where an answer goes: to the source that the message names, else to where the datagram came from. */
-static struct kap_swim_addr answer_addr(struct kap_str ip, uint16_t port, const struct kap_swim_addr *from)
+static struct kap_swim_addr get_response_addr(struct kap_str ip, uint16_t port, const struct kap_swim_addr *from)
 {
     struct kap_swim_addr addr;
-    if (port && swim_addr_from(ip, port, &addr))
+    if (port && swim_make_addr(ip, port, &addr))
         return addr;
     return *from;
 }
@@ -203,15 +203,15 @@ static void send_ack(struct kap_swim *s, const struct kap_swim_addr *to, uint32_
 /* Ours alone: who probes us takes us for a member. If it is none to us, gossip passed us by (it reaches 98 of 100)
  * or we gave it up wrongly; if it is elsewhere to us, it moved, or two have one name. An exchange of tables settles it at
  * once instead of at the next regular one. */
-static void meet_stranger(struct kap_swim *s, const struct kap_wire_ping *ping, const struct kap_swim_addr *addr)
+static void sync_with_stranger(struct kap_swim *s, const struct kap_wire_ping *ping, const struct kap_swim_addr *addr)
 {
     const struct swim_node *const node = swim_find(s, ping->source_node);
     const bool stranger = !node || node->serf == SERF_FAILED || node->serf == SERF_LEFT ||
                           (node->pub.role == KAP_SWIM_MEMBER && !kap_swim_addr_eq(addr, &node->pub.addr));
-    if (ping->source_node.n == 0 || !stranger || s->now_ns < s->stranger_ns || s->leave != LEAVE_NO)
+    if (ping->source_node.n == 0 || !stranger || s->now_ns < s->stranger_sync_ns || s->leave != LEAVE_NO)
         return;
-    s->stranger_ns = s->now_ns + KAP_S;
-    swim_push_pull(s, addr, false, false);
+    s->stranger_sync_ns = s->now_ns + KAP_S;
+    swim_start_push_pull(s, addr, false, false);
 }
 
 void swim_handle_ping(struct kap_swim *s, struct kap_str body, const struct kap_swim_addr *from)
@@ -226,25 +226,26 @@ void swim_handle_ping(struct kap_swim *s, struct kap_str body, const struct kap_
     /* A refused process gets no answer, so that it removes us too. */
     if (ping.source_node.n && swim_is_refused(s, ping.source_node))
         return;
-    const struct kap_swim_addr to = answer_addr(ping.source_addr, ping.source_port, from);
+    const struct kap_swim_addr to = get_response_addr(ping.source_addr, ping.source_port, from);
     send_ack(s, &to, ping.seq);
-    meet_stranger(s, &ping, &to);
+    sync_with_stranger(s, &ping, &to);
 }
 
 static struct swim_ping *new_ping(struct kap_swim *s)
 {
-    if (s->n_pings == SWIM_RELAYS)
+    if (s->n_pings == SWIM_PINGS)
         return NULL;
     struct swim_ping *const ping = &s->pings[s->n_pings++];
-    *ping = (struct swim_ping){ .seq = ++s->seq, .until_ns = s->now_ns + s->cfg.probe_timeout_ns };
+    *ping = (struct swim_ping){ .seq = ++s->seq, .deadline_ns = s->now_ns + s->cfg.probe_timeout_ns };
     return ping;
 }
 
 void swim_handle_indirect_ping(struct kap_swim *s, struct kap_str body, const struct kap_swim_addr *from)
 {
-    struct kap_wire_indirect_ping ask;
+    struct kap_wire_indirect_ping request;
     struct kap_swim_addr target;
-    if (!KAP_WIRE_GET(body, kap_wire_indirect_ping_desc, &ask) || !swim_addr_from(ask.target, ask.port, &target)) {
+    if (!KAP_WIRE_GET(body, kap_wire_indirect_ping_desc, &request) ||
+        !swim_make_addr(request.target, request.port, &target)) {
         s->stats.bad_datagrams++;
         return;
     }
@@ -253,11 +254,11 @@ void swim_handle_indirect_ping(struct kap_swim *s, struct kap_str body, const st
         return;
     s->stats.relays++;
     relay->kind = SWIM_PING_RELAY;
-    relay->asked_seq = ask.seq;
-    relay->nack = ask.nack;
-    relay->addr = answer_addr(ask.source_addr, ask.source_port, from);
+    relay->requester_seq = request.seq;
+    relay->needs_nack = request.nack;
+    relay->addr = get_response_addr(request.source_addr, request.source_port, from);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_ping(s, &b, ask.node, relay->seq);
+    put_ping(s, &b, request.node, relay->seq);
     swim_send_piggyback(s, &target, kap_buf_str(&b));
 }
 
@@ -268,12 +269,12 @@ void swim_handle_ack(struct kap_swim *s, struct kap_str body, const struct kap_s
         s->stats.bad_datagrams++;
         return;
     }
-    if (s->probe.running && s->probe.seq == ack.seq) {
+    if (s->probe.is_running && s->probe.seq == ack.seq) {
         struct kap_swim_member *const target = &s->probe.target->pub;
-        const bool direct = !s->probe.indirect || memcmp(from->ip, target->addr.ip, sizeof from->ip) == 0;
-        target->detours = direct ? 0 : target->detours + 1;
+        const bool direct = !s->probe.is_indirect || memcmp(from->ip, target->addr.ip, sizeof from->ip) == 0;
+        target->indirect_acks = direct ? 0 : target->indirect_acks + 1;
         s->probe = (struct swim_probe){ 0 };
-        swim_health(s, -1);
+        swim_adjust_health(s, -1);
         return;
     }
     for (size_t i = 0; i < s->n_pings; i++) {
@@ -282,9 +283,9 @@ void swim_handle_ack(struct kap_swim *s, struct kap_str body, const struct kap_s
         const struct swim_ping ping = s->pings[i];
         s->pings[i] = s->pings[--s->n_pings];
         if (ping.kind == SWIM_PING_RELAY)
-            send_ack(s, &ping.addr, ping.asked_seq);
+            send_ack(s, &ping.addr, ping.requester_seq);
         else
-            swim_push_pull(s, &ping.addr, true, false);
+            swim_start_push_pull(s, &ping.addr, true, false);
         return;
     }
 }
@@ -294,7 +295,7 @@ void swim_handle_nack(struct kap_swim *s, struct kap_str body)
     struct kap_wire_nack nack;
     if (!KAP_WIRE_GET(body, kap_wire_nack_desc, &nack))
         s->stats.bad_datagrams++;
-    else if (s->probe.running && s->probe.seq == nack.seq)
+    else if (s->probe.is_running && s->probe.seq == nack.seq)
         s->probe.nacks++;
 }
 
@@ -302,23 +303,23 @@ void swim_handle_nack(struct kap_swim *s, struct kap_str body)
 void swim_pings_tick(struct kap_swim *s)
 {
     for (size_t i = s->n_pings; i-- > 0;) {
-        if (s->pings[i].until_ns > s->now_ns)
+        if (s->pings[i].deadline_ns > s->now_ns)
             continue;
         const struct swim_ping ping = s->pings[i];
         s->pings[i] = s->pings[--s->n_pings];
-        if (ping.kind != SWIM_PING_RELAY || !ping.nack)
+        if (ping.kind != SWIM_PING_RELAY || !ping.needs_nack)
             continue;
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        const struct kap_wire_nack nack = { .seq = ping.asked_seq };
+        const struct kap_wire_nack nack = { .seq = ping.requester_seq };
         kap_wire_put(&b, KAP_WIRE_NACK, &kap_wire_nack_desc, &nack);
         swim_send_piggyback(s, &ping.addr, kap_buf_str(&b));
     }
 }
 
 /* One failed member is pinged, and joined when it answers. A dead one costs a datagram. */
-static void ping_failed(struct kap_swim *s)
+static void ping_failed_member(struct kap_swim *s)
 {
-    const size_t failed = swim_count(s, swim_node_failed);
+    const size_t failed = swim_count(s, swim_has_failed);
     if (failed == 0)
         return;
     size_t skip = (size_t)kap_random_below(&s->random, failed), i = 0;
@@ -326,7 +327,7 @@ static void ping_failed(struct kap_swim *s)
     void *value;
     while (kap_map_next(s->nodes, &i, &key, &value)) {
         const struct swim_node *const node = value;
-        if (!swim_node_failed(node) || skip-- > 0)
+        if (!swim_has_failed(node) || skip-- > 0)
             continue;
         struct swim_ping *const ping = new_ping(s);
         if (!ping)
@@ -351,7 +352,7 @@ static bool is_suspect(const struct kap_swim *s, const struct swim_node *node, c
 static void ping_suspects(struct kap_swim *s)
 {
     struct swim_node *suspects[SWIM_HEAL_SUSPECTS];
-    const size_t n = swim_pick(s, KAP_COUNT(suspects), suspects, is_suspect, NULL);
+    const size_t n = swim_pick_random(s, KAP_COUNT(suspects), suspects, is_suspect, NULL);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         put_ping(s, &b, swim_name(suspects[i]), ++s->seq);
@@ -365,10 +366,10 @@ void swim_heal_tick(struct kap_swim *s)
 {
     if (s->now_ns < s->heal_ns)
         return;
-    const int64_t beats = (s->now_ns - s->heal_ns) / s->cfg.heal_interval_ns + 1;
-    s->heal_ns += beats * s->cfg.heal_interval_ns;
+    const int64_t intervals = (s->now_ns - s->heal_ns) / s->cfg.heal_interval_ns + 1;
+    s->heal_ns += intervals * s->cfg.heal_interval_ns;
     if (s->leave != LEAVE_NO)
         return;
     ping_suspects(s);
-    ping_failed(s);
+    ping_failed_member(s);
 }

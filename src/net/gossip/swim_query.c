@@ -10,7 +10,7 @@ enum { RESPONSE_BYTES = 1024 };
 
 /* ---- filters ---- */
 
-static bool node_listed(const struct kap_swim *s, struct kap_str list)
+static bool is_self_listed(const struct kap_swim *s, struct kap_str list)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(list);
     const uint32_t n = kap_msgpack_array(&r);
@@ -45,7 +45,7 @@ static bool tag_matches(const struct kap_swim *s, struct kap_str body)
 }
 
 /* All must match; an unknown kind matches no member. */
-static bool is_for_us(const struct kap_swim *s, struct kap_str filters)
+static bool matches_filters(const struct kap_swim *s, struct kap_str filters)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(filters);
     const uint32_t n = filters.p ? kap_msgpack_array(&r) : 0;
@@ -54,7 +54,7 @@ static bool is_for_us(const struct kap_swim *s, struct kap_str filters)
         if (r.state != KAP_MSGPACK_OK || filter.n == 0)
             return false;
         const struct kap_str body = kap_strn(filter.p + 1, filter.n - 1);
-        const bool match = filter.p[0] == 0 ? node_listed(s, body) : filter.p[0] == 1 && tag_matches(s, body);
+        const bool match = filter.p[0] == 0 ? is_self_listed(s, body) : filter.p[0] == 1 && tag_matches(s, body);
         if (!match)
             return false;
     }
@@ -83,7 +83,7 @@ static void send_relayed(struct kap_swim *s, const struct kap_serf_query *q, str
     kap_buf_addc(&b, KAP_WIRE_USER);
     kap_wire_put(&b, KAP_SERF_RELAY, &kap_serf_relay_desc, &head);
     kap_buf_add(&b, response);
-    const size_t n = swim_pick(s, KAP_MIN(q->relay_factor, KAP_COUNT(relays)), relays, can_relay, NULL);
+    const size_t n = swim_pick_random(s, KAP_MIN(q->relay_factor, KAP_COUNT(relays)), relays, can_relay, NULL);
     for (size_t i = 0; i < n; i++)
         swim_send_bare(s, &relays[i]->pub.addr, kap_buf_str(&b), false);
 }
@@ -91,7 +91,7 @@ static void send_relayed(struct kap_swim *s, const struct kap_serf_query *q, str
 static void respond(struct kap_swim *s, const struct kap_serf_query *q, uint32_t flags, struct kap_str payload)
 {
     struct kap_swim_addr to;
-    if (!swim_addr_from(q->addr, q->port, &to))
+    if (!swim_make_addr(q->addr, q->port, &to))
         return;
     const struct kap_serf_response response = {
         .ltime = q->ltime, .id = q->id, .flags = flags, .from = swim_name(s->self), .payload = payload
@@ -106,7 +106,7 @@ static void respond(struct kap_swim *s, const struct kap_serf_query *q, uint32_t
 }
 
 /* Who do we think has this name? The named node itself does not vote. */
-static void answer_conflict(struct kap_swim *s, const struct kap_serf_query *q)
+static void respond_to_conflict(struct kap_swim *s, const struct kap_serf_query *q)
 {
     if (kap_str_eq(q->payload, swim_name(s->self)))
         return;
@@ -124,7 +124,7 @@ static void answer_conflict(struct kap_swim *s, const struct kap_serf_query *q)
         kap_msgpack_put_raw(&tags, node->pub.tags[i].value);
     }
     const uint8_t *const v = node->vsn.v;
-    const struct kap_serf_conflict answer = {
+    const struct kap_serf_conflict response = {
         .addr = swim_addr_ip(&node->pub.addr),
         .port = node->pub.addr.port,
         .name = swim_name(node),
@@ -137,41 +137,42 @@ static void answer_conflict(struct kap_swim *s, const struct kap_serf_query *q)
         .delegate_max = v[4],
         .delegate_cur = v[5],
     };
-    kap_wire_put(&b, KAP_SERF_CONFLICT_RESPONSE, &kap_serf_conflict_desc, &answer);
+    kap_wire_put(&b, KAP_SERF_CONFLICT_RESPONSE, &kap_serf_conflict_desc, &response);
     respond(s, q, 0, kap_buf_str(&b));
 }
 
 /* ---- keys ---- */
 
-static struct kap_str base64_key(const struct kap_seal_key *key, struct kap_buf *out)
+static struct kap_str encode_key(const struct kap_seal_key *key, struct kap_buf *out)
 {
     kap_buf_reset(out);
     kap_base64(out, kap_strn((const char *)key->bytes, key->n));
     return kap_buf_str(out);
 }
 
-static void respond_key(struct kap_swim *s, const struct kap_serf_query *q, const struct kap_serf_key_response *answer)
+static void send_key_response(struct kap_swim *s, const struct kap_serf_query *q,
+                              const struct kap_serf_key_response *response)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_wire_put(&b, KAP_SERF_KEY_RESPONSE, &kap_serf_key_response_desc, answer);
+    kap_wire_put(&b, KAP_SERF_KEY_RESPONSE, &kap_serf_key_response_desc, response);
     respond(s, q, 0, kap_buf_str(&b));
 }
 
 /* The ring has at most KAP_SEAL_KEYS keys of 44 characters: it always fits an answer. */
-static void answer_list_keys(struct kap_swim *s, const struct kap_serf_query *q)
+static void respond_with_key_list(struct kap_swim *s, const struct kap_serf_query *q)
 {
     const struct kap_seal *const seal = &s->cfg.seal;
     KAP_AUTO_BUF struct kap_buf text = { 0 }, keys = { 0 };
     kap_msgpack_put_array(&keys, seal->n_keys);
     for (size_t i = 0; i < seal->n_keys; i++)
-        kap_msgpack_put_raw(&keys, base64_key(&seal->keys[i], &text));
-    const struct kap_serf_key_response answer = {
-        .result = true, .message = KAP_STR(""), .keys = kap_buf_str(&keys), .primary = base64_key(&seal->keys[0], &text)
+        kap_msgpack_put_raw(&keys, encode_key(&seal->keys[i], &text));
+    const struct kap_serf_key_response response = {
+        .result = true, .message = KAP_STR(""), .keys = kap_buf_str(&keys), .primary = encode_key(&seal->keys[0], &text)
     };
-    respond_key(s, q, &answer);
+    send_key_response(s, q, &response);
 }
 
-static enum kap_status change_ring(struct kap_swim *s, const struct kap_serf_query *q, struct kap_error *err)
+static enum kap_status change_key_ring(struct kap_swim *s, const struct kap_serf_query *q, struct kap_error *err)
 {
     struct kap_serf_key_request request;
     if (q->payload.n == 0 || q->payload.p[0] != KAP_SERF_KEY_REQUEST ||
@@ -184,24 +185,24 @@ static enum kap_status change_ring(struct kap_swim *s, const struct kap_serf_que
     return kap_seal_remove_key(&s->cfg.seal, request.key, err);
 }
 
-static void answer_keys(struct kap_swim *s, const struct kap_serf_query *q)
+static void handle_key_query(struct kap_swim *s, const struct kap_serf_query *q)
 {
     struct kap_error err = { .msg = "" };
     if (s->cfg.seal.n_keys == 0)
         kap_fail(&err, KAP_ESTATE, "No keyring to modify (encryption not enabled)");
-    else if (!s->cfg.answer_key_queries)
+    else if (!s->cfg.allows_key_queries)
         kap_fail(&err, KAP_ESTATE, "keys of this cluster are not managed by serf");
     else if (kap_str_is(q->name, "_serf_list-keys")) {
-        answer_list_keys(s, q);
+        respond_with_key_list(s, q);
         return;
-    } else if (change_ring(s, q, &err) == KAP_OK) {
-        swim_emit(s, KAP_SWIM_EV_KEYS, NULL, NULL, "");
+    } else if (change_key_ring(s, q, &err) == KAP_OK) {
+        swim_emit_event(s, KAP_SWIM_EV_KEYS_CHANGED, NULL, NULL, "");
         err.msg[0] = 0;
     }
-    const struct kap_serf_key_response answer = { .result = err.msg[0] == 0,
-                                                  .message = kap_str(err.msg),
-                                                  .primary = KAP_STR("") };
-    respond_key(s, q, &answer);
+    const struct kap_serf_key_response response = { .result = err.msg[0] == 0,
+                                                    .message = kap_str(err.msg),
+                                                    .primary = KAP_STR("") };
+    send_key_response(s, q, &response);
 }
 
 /* ---- queries and relays ---- */
@@ -211,9 +212,9 @@ static bool remember_query(struct kap_swim *s, const struct kap_serf_query *q)
 {
     if (q->ltime >= s->query_clock && q->ltime < UINT64_MAX)
         s->query_clock = q->ltime + 1;
-    if (s->query_clock > SWIM_RING && q->ltime < s->query_clock - SWIM_RING)
+    if (s->query_clock > SWIM_LTIME_SLOTS && q->ltime < s->query_clock - SWIM_LTIME_SLOTS)
         return false;
-    struct swim_query_slot *const slot = &s->queries[q->ltime % SWIM_RING];
+    struct swim_query_slot *const slot = &s->queries[q->ltime % SWIM_LTIME_SLOTS];
     if (slot->ltime != q->ltime)
         *slot = (struct swim_query_slot){ .ltime = q->ltime };
     for (unsigned i = 0; i < slot->n; i++)
@@ -238,17 +239,17 @@ void swim_handle_query(struct kap_swim *s, struct kap_str body, struct kap_str m
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         kap_buf_addc(&b, KAP_WIRE_USER);
         kap_buf_add(&b, message);
-        swim_queue(s, QUEUE_QUERIES, (struct kap_str){ NULL, 0 }, kap_buf_str(&b));
+        swim_queue_broadcast(s, QUEUE_QUERIES, (struct kap_str){ NULL, 0 }, kap_buf_str(&b));
     }
-    if (!is_for_us(s, q.filters))
+    if (!matches_filters(s, q.filters))
         return;
     if (q.flags & KAP_SERF_QUERY_ACK)
         respond(s, &q, KAP_SERF_RESPONSE_IS_ACK, (struct kap_str){ NULL, 0 });
     if (kap_str_is(q.name, "_serf_conflict"))
-        answer_conflict(s, &q);
+        respond_to_conflict(s, &q);
     else if (kap_str_is(q.name, "_serf_list-keys") || kap_str_is(q.name, "_serf_install-key") ||
              kap_str_is(q.name, "_serf_use-key") || kap_str_is(q.name, "_serf_remove-key"))
-        answer_keys(s, &q);
+        handle_key_query(s, &q);
 }
 
 void swim_handle_relay(struct kap_swim *s, struct kap_str body)
@@ -267,7 +268,7 @@ void swim_handle_relay(struct kap_swim *s, struct kap_str body)
     static const char mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (char)0xff, (char)0xff };
     if (dest.ip.n == 16 && memcmp(dest.ip.p, mapped, sizeof mapped) == 0)
         dest.ip = kap_strn(dest.ip.p + 12, 4);
-    if (!swim_addr_from(dest.ip, (uint16_t)dest.port, &to))
+    if (!swim_make_addr(dest.ip, (uint16_t)dest.port, &to))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addc(&b, KAP_WIRE_USER);

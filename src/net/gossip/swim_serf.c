@@ -6,7 +6,7 @@ enum { EVENT_MEMORY_BYTES = 1 << 20, INTENT_SECONDS = 300 };
 
 /* ---- clocks ---- */
 
-static void witness(uint64_t *clock, uint64_t seen)
+static void advance_clock(uint64_t *clock, uint64_t seen)
 {
     if (seen >= *clock && seen < UINT64_MAX)
         *clock = seen + 1;
@@ -29,7 +29,7 @@ void swim_serf_reset(struct kap_swim *s)
     s->event_clock = KAP_MAX(s->event_clock, 1);
     s->query_clock = KAP_MAX(s->query_clock, 1);
     s->event_bytes = 0;
-    for (size_t i = 0; i < SWIM_RING; i++) {
+    for (size_t i = 0; i < SWIM_LTIME_SLOTS; i++) {
         kap_buf_done(&s->events[i].events);
         s->events[i] = (struct swim_event_slot){ 0 };
         s->queries[i] = (struct swim_query_slot){ 0 };
@@ -39,37 +39,37 @@ void swim_serf_reset(struct kap_swim *s)
 
 /* ---- members come and go ---- */
 
-void swim_serf_up(struct kap_swim *s, struct swim_node *node)
+void swim_serf_on_alive(struct kap_swim *s, struct swim_node *node)
 {
     if (node->serf == SERF_NONE) {
         struct swim_intent *const intent = kap_map_del(s->intents, swim_name(node));
-        const bool leaving = intent && intent->leave && intent->ltime > node->status_ltime;
+        const bool leaving = intent && intent->is_leave && intent->ltime > node->status_ltime;
         if (intent)
             node->status_ltime = KAP_MAX(node->status_ltime, intent->ltime);
         kap_free(intent);
-        swim_set_serf(s, node, leaving ? SERF_LEAVING : SERF_ALIVE);
+        swim_set_serf_status(s, node, leaving ? SERF_LEAVING : SERF_ALIVE);
     } else {
-        swim_set_serf(s, node, SERF_ALIVE);
+        swim_set_serf_status(s, node, SERF_ALIVE);
     }
-    swim_emit(s, KAP_SWIM_EV_ALIVE, node, NULL, "");
+    swim_emit_event(s, KAP_SWIM_EV_ALIVE, node, NULL, "");
 }
 
-void swim_serf_gone(struct kap_swim *s, struct swim_node *node, const char *by)
+void swim_serf_on_dead(struct kap_swim *s, struct swim_node *node, const char *by)
 {
     const bool left = node->serf == SERF_LEAVING || node->state == KAP_WIRE_STATE_LEFT;
-    swim_set_serf(s, node, left ? SERF_LEFT : SERF_FAILED);
+    swim_set_serf_status(s, node, left ? SERF_LEFT : SERF_FAILED);
     if (node != s->self)
-        swim_emit(s, left ? KAP_SWIM_EV_LEFT : KAP_SWIM_EV_FAILED, node, NULL, by);
+        swim_emit_event(s, left ? KAP_SWIM_EV_LEFT : KAP_SWIM_EV_FAILED, node, NULL, by);
 }
 
 /* ---- intents ---- */
 
-static void queue_serf(struct kap_swim *s, enum swim_queue queue, struct kap_str message)
+static void queue_serf_message(struct kap_swim *s, enum swim_queue queue, struct kap_str message)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addc(&b, KAP_WIRE_USER);
     kap_buf_add(&b, message);
-    swim_queue(s, queue, (struct kap_str){ NULL, 0 }, kap_buf_str(&b));
+    swim_queue_broadcast(s, queue, (struct kap_str){ NULL, 0 }, kap_buf_str(&b));
 }
 
 static void queue_join_intent(struct kap_swim *s, struct kap_str name)
@@ -78,24 +78,24 @@ static void queue_join_intent(struct kap_swim *s, struct kap_str name)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_wire_put(&b, KAP_SERF_JOIN, &kap_serf_join_desc, &join);
     s->self->status_ltime = join.ltime;
-    queue_serf(s, QUEUE_INTENTS, kap_buf_str(&b));
+    queue_serf_message(s, QUEUE_INTENTS, kap_buf_str(&b));
 }
 
-void swim_serf_join_intent(struct kap_swim *s)
+void swim_serf_announce_join(struct kap_swim *s)
 {
     queue_join_intent(s, swim_name(s->self));
 }
 
-void swim_serf_leave_intent(struct kap_swim *s, struct kap_str name, bool prune)
+void swim_serf_announce_leave(struct kap_swim *s, struct kap_str name, bool prune)
 {
     const struct kap_serf_leave leave = { .ltime = s->clock++, .node = name, .prune = prune };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_wire_put(&b, KAP_SERF_LEAVE, &kap_serf_leave_desc, &leave);
-    queue_serf(s, QUEUE_INTENTS, kap_buf_str(&b));
+    queue_serf_message(s, QUEUE_INTENTS, kap_buf_str(&b));
 }
 
 /* About a member that is not known yet. True: it is new. */
-static bool remember_intent(struct kap_swim *s, struct kap_str name, bool leave, uint64_t ltime)
+static bool remember_intent(struct kap_swim *s, struct kap_str name, bool is_leave, uint64_t ltime)
 {
     struct swim_intent *intent = kap_map_get(s->intents, name);
     if (intent && intent->ltime >= ltime)
@@ -106,7 +106,7 @@ static bool remember_intent(struct kap_swim *s, struct kap_str name, bool leave,
         intent = KAP_NEW(struct swim_intent);
         kap_map_put(s->intents, name, intent);
     }
-    *intent = (struct swim_intent){ .leave = leave, .ltime = ltime, .since_ns = s->now_ns };
+    *intent = (struct swim_intent){ .is_leave = is_leave, .ltime = ltime, .received_ns = s->now_ns };
     return true;
 }
 
@@ -117,16 +117,16 @@ void swim_serf_expire_intents(struct kap_swim *s)
     void *value;
     while (kap_map_next(s->intents, &i, &key, &value)) {
         const struct swim_intent *const intent = value;
-        if (s->now_ns - intent->since_ns < INTENT_SECONDS * KAP_S)
+        if (s->now_ns - intent->received_ns < INTENT_SECONDS * KAP_S)
             continue;
         kap_map_del(s->intents, key);
         kap_free(value);
     }
 }
 
-static bool take_join_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime)
+static bool apply_join_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime)
 {
-    witness(&s->clock, ltime);
+    advance_clock(&s->clock, ltime);
     struct swim_node *const node = swim_find(s, name);
     if (!node)
         return remember_intent(s, name, false, ltime);
@@ -134,14 +134,14 @@ static bool take_join_intent(struct kap_swim *s, struct kap_str name, uint64_t l
         return false;
     node->status_ltime = ltime;
     if (node->serf == SERF_LEAVING && node != s->self)
-        swim_set_serf(s, node, SERF_ALIVE);
+        swim_set_serf_status(s, node, SERF_ALIVE);
     return true;
 }
 
 /* True: to be passed on. */
-static bool take_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime, bool prune)
+static bool apply_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime, bool prune)
 {
-    witness(&s->clock, ltime);
+    advance_clock(&s->clock, ltime);
     struct swim_node *const node = swim_find(s, name);
     if (!node)
         return remember_intent(s, name, true, ltime);
@@ -154,11 +154,11 @@ static bool take_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t 
     }
     node->status_ltime = ltime;
     if (node->serf == SERF_ALIVE) {
-        swim_set_serf(s, node, SERF_LEAVING);
-        swim_emit(s, KAP_SWIM_EV_LEAVING, node, NULL, "");
+        swim_set_serf_status(s, node, SERF_LEAVING);
+        swim_emit_event(s, KAP_SWIM_EV_LEAVING, node, NULL, "");
     } else if (node->serf == SERF_FAILED) {
-        swim_set_serf(s, node, SERF_LEFT);
-        swim_emit(s, KAP_SWIM_EV_LEFT, node, NULL, "");
+        swim_set_serf_status(s, node, SERF_LEFT);
+        swim_emit_event(s, KAP_SWIM_EV_LEFT, node, NULL, "");
     }
     if (prune && node->serf == SERF_LEFT)
         swim_erase(s, node, true);
@@ -167,7 +167,7 @@ static bool take_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t 
 
 /* ---- user events: passed on for stock members, remembered so that each is passed on once ---- */
 
-static bool slot_has(const struct swim_event_slot *slot, struct kap_str encoded)
+static bool slot_has_event(const struct swim_event_slot *slot, struct kap_str encoded)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(kap_buf_str(&slot->events));
     for (uint32_t i = 0; i < slot->n; i++)
@@ -179,14 +179,14 @@ static bool slot_has(const struct swim_event_slot *slot, struct kap_str encoded)
 /* True: not seen before. */
 static bool remember_event(struct kap_swim *s, uint64_t ltime, struct kap_str name, struct kap_str payload)
 {
-    witness(&s->event_clock, ltime);
-    if (s->event_clock > SWIM_RING && ltime < s->event_clock - SWIM_RING)
+    advance_clock(&s->event_clock, ltime);
+    if (s->event_clock > SWIM_LTIME_SLOTS && ltime < s->event_clock - SWIM_LTIME_SLOTS)
         return false;
-    struct swim_event_slot *const slot = &s->events[ltime % SWIM_RING];
+    struct swim_event_slot *const slot = &s->events[ltime % SWIM_LTIME_SLOTS];
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_serf_slot_event event = { .name = name, .payload = payload };
     kap_msgpack_put(&b, &kap_serf_slot_event_desc, &event);
-    if (slot->ltime == ltime && slot_has(slot, kap_buf_str(&b)))
+    if (slot->ltime == ltime && slot_has_event(slot, kap_buf_str(&b)))
         return false;
     if (slot->ltime != ltime) {
         s->event_bytes -= slot->events.n;
@@ -208,8 +208,8 @@ static void handle_leave(struct kap_swim *s, struct kap_str body, struct kap_str
     struct kap_serf_leave leave;
     if (!KAP_WIRE_GET(body, kap_serf_leave_desc, &leave) || leave.node.n == 0)
         s->stats.bad_datagrams++;
-    else if (take_leave_intent(s, leave.node, leave.ltime, leave.prune))
-        queue_serf(s, QUEUE_INTENTS, message);
+    else if (apply_leave_intent(s, leave.node, leave.ltime, leave.prune))
+        queue_serf_message(s, QUEUE_INTENTS, message);
 }
 
 static void handle_join(struct kap_swim *s, struct kap_str body, struct kap_str message)
@@ -217,8 +217,8 @@ static void handle_join(struct kap_swim *s, struct kap_str body, struct kap_str 
     struct kap_serf_join join;
     if (!KAP_WIRE_GET(body, kap_serf_join_desc, &join) || join.node.n == 0)
         s->stats.bad_datagrams++;
-    else if (take_join_intent(s, join.node, join.ltime))
-        queue_serf(s, QUEUE_INTENTS, message);
+    else if (apply_join_intent(s, join.node, join.ltime))
+        queue_serf_message(s, QUEUE_INTENTS, message);
 }
 
 static void handle_event(struct kap_swim *s, struct kap_str body, struct kap_str message)
@@ -227,10 +227,10 @@ static void handle_event(struct kap_swim *s, struct kap_str body, struct kap_str
     if (!KAP_WIRE_GET(body, kap_serf_event_desc, &event))
         s->stats.bad_datagrams++;
     else if (remember_event(s, event.ltime, event.name, event.payload) && message.n < KAP_WIRE_PACKET_BYTES)
-        queue_serf(s, QUEUE_EVENTS, message); /* a larger one would stay queued and never fit */
+        queue_serf_message(s, QUEUE_EVENTS, message); /* a larger one would stay queued and never fit */
 }
 
-void swim_serf_message(struct kap_swim *s, struct kap_str message, const struct kap_swim_addr *from)
+void swim_handle_serf_message(struct kap_swim *s, struct kap_str message, const struct kap_swim_addr *from)
 {
     (void)from;
     if (message.n == 0)
@@ -256,10 +256,10 @@ void swim_serf_message(struct kap_swim *s, struct kap_str message, const struct 
 static void put_events(const struct kap_swim *s, struct kap_buf *b)
 {
     size_t used = 0;
-    for (size_t i = 0; i < SWIM_RING; i++)
+    for (size_t i = 0; i < SWIM_LTIME_SLOTS; i++)
         used += s->events[i].n > 0;
     kap_msgpack_put_array(b, used);
-    for (size_t i = 0; i < SWIM_RING; i++) {
+    for (size_t i = 0; i < SWIM_LTIME_SLOTS; i++) {
         const struct swim_event_slot *const slot = &s->events[i];
         if (slot->n == 0)
             continue;
@@ -271,7 +271,7 @@ static void put_events(const struct kap_swim *s, struct kap_buf *b)
     }
 }
 
-void swim_serf_state_put(struct kap_swim *s, struct kap_buf *b)
+void swim_serf_encode_state(struct kap_swim *s, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf status = { 0 };
     KAP_AUTO_BUF struct kap_buf left = { 0 };
@@ -304,7 +304,7 @@ void swim_serf_state_put(struct kap_swim *s, struct kap_buf *b)
     kap_wire_put(b, KAP_SERF_PUSH_PULL, &kap_serf_push_pull_desc, &state);
 }
 
-static bool list_has(struct kap_str list, struct kap_str name)
+static bool list_has_name(struct kap_str list, struct kap_str name)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(list);
     const uint32_t n = kap_msgpack_array(&r);
@@ -315,13 +315,13 @@ static bool list_has(struct kap_str list, struct kap_str name)
 }
 
 /* The tables are merged already: whom we know alive after that has left in an earlier life only. */
-static bool is_back(const struct kap_swim *s, struct kap_str name)
+static bool has_rejoined(const struct kap_swim *s, struct kap_str name)
 {
-    const struct swim_node *const node = swim_find_known(s, name);
+    const struct swim_node *const node = swim_find_in_ring(s, name);
     return node && node != s->self && node->state == KAP_WIRE_STATE_ALIVE;
 }
 
-static void take_statuses(struct kap_swim *s, const struct kap_serf_push_pull *state)
+static void merge_statuses(struct kap_swim *s, const struct kap_serf_push_pull *state)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(state->status_ltimes);
     const uint32_t n = state->status_ltimes.p ? kap_msgpack_map(&r) : 0;
@@ -332,14 +332,14 @@ static void take_statuses(struct kap_swim *s, const struct kap_serf_push_pull *s
             return;
         if (name.n == 0)
             continue;
-        if (state->left_members.p && list_has(state->left_members, name) && !is_back(s, name))
-            take_leave_intent(s, name, ltime + 1, false);
+        if (state->left_members.p && list_has_name(state->left_members, name) && !has_rejoined(s, name))
+            apply_leave_intent(s, name, ltime + 1, false);
         else
-            take_join_intent(s, name, ltime);
+            apply_join_intent(s, name, ltime);
     }
 }
 
-static void take_events(struct kap_swim *s, struct kap_str list)
+static void merge_events(struct kap_swim *s, struct kap_str list)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(list);
     const uint32_t n = list.p ? kap_msgpack_array(&r) : 0;
@@ -362,7 +362,7 @@ static void take_events(struct kap_swim *s, struct kap_str list)
     }
 }
 
-void swim_serf_state_get(struct kap_swim *s, struct kap_str state)
+void swim_serf_merge_state(struct kap_swim *s, struct kap_str state)
 {
     struct kap_serf_push_pull got;
     if (state.n == 0 || state.p[0] != KAP_SERF_PUSH_PULL)
@@ -372,18 +372,18 @@ void swim_serf_state_get(struct kap_swim *s, struct kap_str state)
         return;
     }
     if (got.ltime > 0)
-        witness(&s->clock, got.ltime - 1);
+        advance_clock(&s->clock, got.ltime - 1);
     if (got.event_ltime > 0)
-        witness(&s->event_clock, got.event_ltime - 1);
+        advance_clock(&s->event_clock, got.event_ltime - 1);
     if (got.query_ltime > 0)
-        witness(&s->query_clock, got.query_ltime - 1);
-    take_statuses(s, &got);
-    take_events(s, got.events);
+        advance_clock(&s->query_clock, got.query_ltime - 1);
+    merge_statuses(s, &got);
+    merge_events(s, got.events);
 }
 
 /* ---- leaving ---- */
 
-static bool anybody_else(const struct kap_swim *s)
+static bool is_any_other_alive(const struct kap_swim *s)
 {
     for (size_t i = 0; i < s->n_ring; i++) {
         const struct swim_node *const node = s->ring[i];
@@ -396,33 +396,33 @@ static bool anybody_else(const struct kap_swim *s)
 void swim_finish_leave(struct kap_swim *s)
 {
     s->leave = LEAVE_DONE;
-    swim_emit(s, KAP_SWIM_EV_LEAVE_DONE, NULL, NULL, "");
+    swim_emit_event(s, KAP_SWIM_EV_LEAVE_DONE, NULL, NULL, "");
 }
 
 /* A long gossip interval must not extend the time limit of a step. */
-static int64_t leave_beat_ns(const struct kap_swim *s)
+static int64_t get_leave_poll_ns(const struct kap_swim *s)
 {
     return KAP_MIN(s->cfg.gossip_interval_ns, s->cfg.leave_timeout_ns);
 }
 
 void kap_swim_leave(struct kap_swim *s, int64_t now_ns)
 {
-    if (!s->enabled || s->leave != LEAVE_NO)
+    if (!s->is_enabled || s->leave != LEAVE_NO)
         return;
     s->now_ns = now_ns;
-    swim_set_serf(s, s->self, SERF_LEAVING);
-    if (!anybody_else(s)) {
+    swim_set_serf_status(s, s->self, SERF_LEAVING);
+    if (!is_any_other_alive(s)) {
         swim_finish_leave(s);
         return;
     }
-    swim_serf_leave_intent(s, swim_name(s->self), false);
+    swim_serf_announce_leave(s, swim_name(s->self), false);
     s->leave = LEAVE_INTENT;
     s->leave_broadcast = s->queues[QUEUE_INTENTS].last_id;
-    s->leave_ns = now_ns + leave_beat_ns(s);
+    s->leave_ns = now_ns + get_leave_poll_ns(s);
 }
 
 /* The intent first, then the dead message: in the other order stock members call it a failure. */
-static void leave_dead(struct kap_swim *s)
+static void announce_own_death(struct kap_swim *s)
 {
     const struct kap_str self = swim_name(s->self);
     const struct kap_wire_accusation dead = { .from = self, .node = self, .incarnation = s->incarnation };
@@ -438,13 +438,13 @@ void swim_leave_tick(struct kap_swim *s)
     const enum swim_queue queue = s->leave == LEAVE_INTENT ? QUEUE_INTENTS : QUEUE_MEMBERS;
     const bool waiting = s->leave != LEAVE_LINGER && kap_broadcasts_has(&s->queues[queue], s->leave_broadcast);
     /* Looked at on every gossip beat, up to the time limit of each step. */
-    s->leave_ns = s->now_ns + leave_beat_ns(s);
-    s->leave_waited_ns += leave_beat_ns(s);
+    s->leave_ns = s->now_ns + get_leave_poll_ns(s);
+    s->leave_waited_ns += get_leave_poll_ns(s);
     if (waiting && s->leave_waited_ns < s->cfg.leave_timeout_ns)
         return;
     s->leave_waited_ns = 0;
     if (s->leave == LEAVE_INTENT) {
-        leave_dead(s);
+        announce_own_death(s);
     } else if (s->leave == LEAVE_DEAD) {
         s->leave = LEAVE_LINGER;
         s->leave_ns = s->now_ns + s->cfg.leave_linger_ns;

@@ -5,7 +5,7 @@
 /* ---- messages out ---- */
 
 /* Compression and seal; the answer carries no label header, so it matters who dialled. */
-static void seal_message(struct kap_swim *s, struct kap_str message, bool dialled, struct kap_buf *out)
+static void seal_message(struct kap_swim *s, struct kap_str message, bool is_request, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf compressed = { 0 };
     if (s->cfg.compress_streams) {
@@ -13,10 +13,10 @@ static void seal_message(struct kap_swim *s, struct kap_str message, bool dialle
         if (compressed.n < message.n)
             message = kap_buf_str(&compressed);
     }
-    kap_seal_stream(&s->cfg.seal, message, dialled, out);
+    kap_seal_stream(&s->cfg.seal, message, is_request, out);
 }
 
-static struct swim_stream *open_stream(struct kap_swim *s, const struct kap_swim_addr *to)
+static struct swim_stream *new_stream(struct kap_swim *s, const struct kap_swim_addr *to)
 {
     if (s->n_streams == SWIM_STREAMS || to->n == 0)
         return NULL;
@@ -25,18 +25,18 @@ static struct swim_stream *open_stream(struct kap_swim *s, const struct kap_swim
     return stream;
 }
 
-static void dial(struct kap_swim *s, struct swim_stream *stream, struct kap_str message, int64_t deadline_ns)
+static void send_request(struct kap_swim *s, struct swim_stream *stream, struct kap_str message, int64_t deadline_ns)
 {
     KAP_AUTO_BUF struct kap_buf sealed = { 0 };
     seal_message(s, message, true, &sealed);
     /* The driver reports by its deadline; the margin is for a driver that does not. */
-    stream->until_ns = deadline_ns + KAP_S;
+    stream->deadline_ns = deadline_ns + KAP_S;
     s->io.dial(s->io.ctx, stream->id, &stream->addr, kap_buf_str(&sealed), deadline_ns);
 }
 
-uint64_t swim_tcp_ping(struct kap_swim *s, const struct swim_node *node, uint32_t seq, int64_t deadline_ns)
+uint64_t swim_start_tcp_ping(struct kap_swim *s, const struct swim_node *node, uint32_t seq, int64_t deadline_ns)
 {
-    struct swim_stream *const stream = open_stream(s, &node->pub.addr);
+    struct swim_stream *const stream = new_stream(s, &node->pub.addr);
     if (!stream)
         return 0;
     stream->kind = SWIM_STREAM_PING;
@@ -51,18 +51,18 @@ uint64_t swim_tcp_ping(struct kap_swim *s, const struct swim_node *node, uint32_
     };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_wire_put(&b, KAP_WIRE_PING, &kap_wire_ping_desc, &ping);
-    dial(s, stream, kap_buf_str(&b), deadline_ns);
+    send_request(s, stream, kap_buf_str(&b), deadline_ns);
     return id;
 }
 
 /* Our table and Serf's state. */
 static void put_state(struct kap_swim *s, bool join, struct kap_buf *b)
 {
-    KAP_AUTO_BUF struct kap_buf user = { 0 };
-    swim_serf_state_put(s, &user);
+    KAP_AUTO_BUF struct kap_buf serf_state = { 0 };
+    swim_serf_encode_state(s, &serf_state);
     const struct kap_wire_push_pull head = { .join = join,
                                              .nodes = (int64_t)s->n_ring,
-                                             .user_state_bytes = (int64_t)user.n };
+                                             .user_state_bytes = (int64_t)serf_state.n };
     kap_wire_put(b, KAP_WIRE_PUSH_PULL, &kap_wire_push_pull_desc, &head);
     for (size_t i = 0; i < s->n_ring; i++) {
         const struct swim_node *const node = s->ring[i];
@@ -77,24 +77,24 @@ static void put_state(struct kap_swim *s, bool join, struct kap_buf *b)
         };
         kap_msgpack_put(b, &kap_wire_node_desc, &wire);
     }
-    kap_buf_add(b, kap_buf_str(&user));
+    kap_buf_add(b, kap_buf_str(&serf_state));
 }
 
-void swim_push_pull(struct kap_swim *s, const struct kap_swim_addr *to, bool join, bool wanted)
+void swim_start_push_pull(struct kap_swim *s, const struct kap_swim_addr *to, bool join, bool reports_result)
 {
-    struct swim_stream *const stream = open_stream(s, to);
+    struct swim_stream *const stream = new_stream(s, to);
     if (!stream) {
-        if (wanted)
-            swim_emit(s, KAP_SWIM_EV_JOIN_FAILED, NULL, to, "too many exchanges under way");
+        if (reports_result)
+            swim_emit_event(s, KAP_SWIM_EV_JOIN_FAILED, NULL, to, "too many exchanges under way");
         return;
     }
     stream->kind = SWIM_STREAM_PUSH_PULL;
-    stream->join = join;
-    stream->wanted = wanted;
+    stream->is_join = join;
+    stream->reports_result = reports_result;
     s->stats.push_pulls++;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_state(s, join, &b);
-    dial(s, stream, kap_buf_str(&b), s->now_ns + s->cfg.stream_timeout_ns);
+    send_request(s, stream, kap_buf_str(&b), s->now_ns + s->cfg.stream_timeout_ns);
 }
 
 static bool is_alive(const struct kap_swim *s, const struct swim_node *node, const void *arg)
@@ -104,7 +104,7 @@ static bool is_alive(const struct kap_swim *s, const struct swim_node *node, con
 }
 
 /* The interval grows with the cluster: * (ceil(log2 n - 5) + 1) above 32 members. */
-static int64_t push_pull_interval(const struct kap_swim *s)
+static int64_t get_push_pull_interval(const struct kap_swim *s)
 {
     if (s->n_ring <= 32)
         return s->cfg.push_pull_interval_ns;
@@ -116,29 +116,29 @@ void swim_push_pull_tick(struct kap_swim *s)
 {
     if (s->now_ns < s->push_pull_ns)
         return;
-    s->push_pull_ns = s->now_ns + push_pull_interval(s);
+    s->push_pull_ns = s->now_ns + get_push_pull_interval(s);
     struct swim_node *peer;
-    if (s->leave == LEAVE_NO && swim_pick(s, 1, &peer, is_alive, NULL) == 1)
-        swim_push_pull(s, &peer->pub.addr, false, false);
+    if (s->leave == LEAVE_NO && swim_pick_random(s, 1, &peer, is_alive, NULL) == 1)
+        swim_start_push_pull(s, &peer->pub.addr, false, false);
 }
 
 /* ---- the other's table ---- */
 
-struct table {
-    bool join;
+struct peer_table {
+    bool is_join;
     struct kap_wire_node *nodes;
     size_t n, cap;
-    struct kap_str user;
+    struct kap_str serf_state;
 };
 
-static bool get_table(struct kap_str body, struct table *t)
+static bool decode_table(struct kap_str body, struct peer_table *t)
 {
     struct kap_wire_push_pull head;
     struct kap_msgpack_reader r = kap_msgpack_reader(body);
     kap_msgpack_get(&r, &kap_wire_push_pull_desc, &head, sizeof head);
     if (r.state != KAP_MSGPACK_OK || head.nodes < 0 || head.user_state_bytes < 0)
         return false;
-    t->join = head.join;
+    t->is_join = head.join;
     for (int64_t i = 0; i < head.nodes; i++) {
         struct kap_wire_node node;
         kap_msgpack_get(&r, &kap_wire_node_desc, &node, sizeof node);
@@ -149,7 +149,7 @@ static bool get_table(struct kap_str body, struct table *t)
     }
     if (r.n - r.at < (uint64_t)head.user_state_bytes)
         return false;
-    t->user = kap_strn(body.p + r.at, (size_t)head.user_state_bytes);
+    t->serf_state = kap_strn(body.p + r.at, (size_t)head.user_state_bytes);
     return true;
 }
 
@@ -158,7 +158,7 @@ struct versions {
     uint8_t min, max, delegate_min, delegate_max;
 };
 
-static void narrow(struct versions *v, const struct kap_msgpack_vsn *vsn)
+static void narrow_versions(struct versions *v, const struct kap_msgpack_vsn *vsn)
 {
     v->min = KAP_MAX(v->min, vsn->v[0]);
     v->max = KAP_MIN(v->max, vsn->v[1]);
@@ -166,54 +166,54 @@ static void narrow(struct versions *v, const struct kap_msgpack_vsn *vsn)
     v->delegate_max = KAP_MIN(v->delegate_max, vsn->v[4]);
 }
 
-static bool within(const struct versions *v, const struct kap_msgpack_vsn *vsn)
+static bool is_compatible(const struct versions *v, const struct kap_msgpack_vsn *vsn)
 {
     return vsn->v[2] >= v->min && vsn->v[2] <= v->max && vsn->v[5] >= v->delegate_min && vsn->v[5] <= v->delegate_max;
 }
 
 /* The name of the first node whose protocol does not fit; n == 0: all do. */
-static struct kap_str incompatible(const struct kap_swim *s, const struct table *t)
+static struct kap_str find_incompatible(const struct kap_swim *s, const struct peer_table *t)
 {
     struct versions v = { .max = UINT8_MAX, .delegate_max = UINT8_MAX };
     for (size_t i = 0; i < t->n; i++)
         if (t->nodes[i].state == KAP_WIRE_STATE_ALIVE)
-            narrow(&v, &t->nodes[i].vsn);
+            narrow_versions(&v, &t->nodes[i].vsn);
     for (size_t i = 0; i < s->n_ring; i++)
         if (s->ring[i]->state == KAP_WIRE_STATE_ALIVE)
-            narrow(&v, &s->ring[i]->vsn);
+            narrow_versions(&v, &s->ring[i]->vsn);
     for (size_t i = 0; i < t->n; i++)
-        if (!within(&v, &t->nodes[i].vsn))
+        if (!is_compatible(&v, &t->nodes[i].vsn))
             return t->nodes[i].name;
     for (size_t i = 0; i < s->n_ring; i++)
-        if (!within(&v, &s->ring[i]->vsn))
+        if (!is_compatible(&v, &s->ring[i]->vsn))
             return swim_name(s->ring[i]);
     return (struct kap_str){ NULL, 0 };
 }
 
 /* Is this table for us? A join must fit as a whole; a regular exchange may contain strangers that an observer
  * picked up, which the alive rule then leaves out, but not only strangers. NULL: yes. */
-static const char *table_refusal(struct kap_swim *s, const struct table *t, struct kap_swim_addr *ret_addr,
-                                 struct kap_str *ret_name)
+static const char *check_table_admission(struct kap_swim *s, const struct peer_table *t, struct kap_swim_addr *ret_addr,
+                                         struct kap_str *ret_name)
 {
     const char *why = NULL;
-    size_t welcome = 0, strangers = 0;
+    size_t admitted = 0, strangers = 0;
     for (size_t i = 0; i < t->n; i++) {
         const struct kap_wire_node *const node = &t->nodes[i];
         enum kap_swim_role role;
         if (node->state != KAP_WIRE_STATE_ALIVE || kap_str_eq(node->name, swim_name(s->self)))
             continue;
-        const char *refusal = swim_refusal(s, node->name, node->meta, &role);
+        const char *refusal = swim_check_admission(s, node->name, node->meta, &role);
         if (!refusal) {
-            welcome++;
+            admitted++;
             continue;
         }
         strangers++;
         why = refusal;
         *ret_name = node->name;
         *ret_addr = (struct kap_swim_addr){ 0 };
-        swim_addr_from(node->addr, node->port, ret_addr);
+        swim_make_addr(node->addr, node->port, ret_addr);
     }
-    if (strangers == 0 || (!t->join && welcome > 0))
+    if (strangers == 0 || (!t->is_join && admitted > 0))
         return NULL;
     return why;
 }
@@ -247,25 +247,25 @@ static void merge_node(struct kap_swim *s, const struct kap_wire_node *node)
     }
 }
 
-static void merge_table(struct kap_swim *s, const struct table *t)
+static void merge_table(struct kap_swim *s, const struct peer_table *t)
 {
     for (size_t i = 0; i < t->n; i++)
         merge_node(s, &t->nodes[i]);
-    swim_serf_state_get(s, t->user);
+    swim_serf_merge_state(s, t->serf_state);
 }
 
 /* KAP_OK: fits. Otherwise the reason, in words for the peer and for our log. */
-static enum kap_status check_table(struct kap_swim *s, const struct table *t, const struct kap_swim_addr *from,
+static enum kap_status check_table(struct kap_swim *s, const struct peer_table *t, const struct kap_swim_addr *from,
                                    struct kap_error *err)
 {
     struct kap_swim_addr addr = *from;
     struct kap_str name = { NULL, 0 };
-    const char *why = table_refusal(s, t, &addr, &name);
+    const char *why = check_table_admission(s, t, &addr, &name);
     if (why) {
         swim_note_refused(s, name, &addr, why);
         return kap_fail(err, KAP_ESTATE, "%.*s %s", KAP_STR_ARG(name), why);
     }
-    name = incompatible(s, t);
+    name = find_incompatible(s, t);
     if (name.n == 0)
         return KAP_OK;
     swim_note_refused(s, name, &addr, "uses an incompatible protocol");
@@ -277,18 +277,18 @@ static enum kap_status check_table(struct kap_swim *s, const struct table *t, co
 /* Opens and inflates what came so far. OK: *ret is a whole message, type byte first, borrowed from `in` or one of
  * the buffers. */
 static enum kap_msgpack_state read_message(struct kap_swim *s, struct kap_wire_scan *scan, struct kap_str in,
-                                           const struct kap_swim_addr *peer, bool answer, struct kap_buf *opened,
+                                           const struct kap_swim_addr *peer, bool is_response, struct kap_buf *opened,
                                            struct kap_buf *inflated, struct kap_str *ret)
 {
     struct kap_str plain;
     struct kap_error err;
     if (in.n > KAP_WIRE_STREAM_BYTES)
         return KAP_MSGPACK_BAD;
-    const enum kap_open_result result = kap_open_stream(&s->cfg.seal, in, answer, opened, &plain, &err);
+    const enum kap_open_result result = kap_open_stream(&s->cfg.seal, in, is_response, opened, &plain, &err);
     if (result == KAP_OPEN_MORE)
         return KAP_MSGPACK_MORE;
     if (result == KAP_OPEN_BAD) {
-        swim_note_unsealed(s, peer, err.msg);
+        swim_note_decrypt_error(s, peer, err.msg);
         return KAP_MSGPACK_BAD;
     }
     enum kap_msgpack_state state = kap_wire_scan(scan, plain);
@@ -343,9 +343,9 @@ static void serve_ping(struct kap_swim *s, uint64_t conn, struct kap_str body)
 
 static void serve_push_pull(struct kap_swim *s, uint64_t conn, const struct kap_swim_addr *from, struct kap_str body)
 {
-    struct table t = { 0 };
+    struct peer_table t = { 0 };
     struct kap_error err;
-    if (!get_table(body, &t)) {
+    if (!decode_table(body, &t)) {
         s->stats.bad_streams++;
     } else if (check_table(s, &t, from, &err) != KAP_OK) {
         reply_error(s, conn, err.msg);
@@ -359,20 +359,20 @@ static void serve_push_pull(struct kap_swim *s, uint64_t conn, const struct kap_
     kap_free(t.nodes);
 }
 
-static void serve_user(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str body)
+static void serve_serf_message(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str body)
 {
     struct kap_wire_user_header head;
     struct kap_msgpack_reader r = kap_msgpack_reader(body);
     kap_msgpack_get(&r, &kap_wire_user_header_desc, &head, sizeof head);
     if (r.state == KAP_MSGPACK_OK && head.bytes > 0 && r.n - r.at >= (uint64_t)head.bytes)
-        swim_serf_message(s, kap_strn(body.p + r.at, (size_t)head.bytes), from);
+        swim_handle_serf_message(s, kap_strn(body.p + r.at, (size_t)head.bytes), from);
 }
 
-enum kap_swim_stream_state kap_swim_stream_request(struct kap_swim *s, struct kap_swim_inbound *in, uint64_t conn,
+enum kap_swim_stream_state kap_swim_handle_request(struct kap_swim *s, struct kap_swim_inbound *in, uint64_t conn,
                                                    const struct kap_swim_addr *from, struct kap_str bytes,
                                                    int64_t now_ns)
 {
-    if (!s->enabled)
+    if (!s->is_enabled)
         return KAP_SWIM_STREAM_DONE;
     s->now_ns = now_ns;
     KAP_AUTO_BUF struct kap_buf opened = { 0 };
@@ -389,7 +389,7 @@ enum kap_swim_stream_state kap_swim_stream_request(struct kap_swim *s, struct ka
     switch ((uint8_t)message.p[0]) {
     case KAP_WIRE_PING: serve_ping(s, conn, body); break;
     case KAP_WIRE_PUSH_PULL: serve_push_pull(s, conn, from, body); break;
-    case KAP_WIRE_USER: serve_user(s, from, body); break;
+    case KAP_WIRE_USER: serve_serf_message(s, from, body); break;
     default: s->stats.bad_streams++; break;
     }
     return KAP_SWIM_STREAM_DONE;
@@ -405,39 +405,39 @@ static struct swim_stream *find_stream(struct kap_swim *s, uint64_t id)
     return NULL;
 }
 
-static void stream_over(struct kap_swim *s, const struct swim_stream *stream, const char *why)
+static void report_stream_result(struct kap_swim *s, const struct swim_stream *stream, const char *why)
 {
     if (stream->kind == SWIM_STREAM_PING)
-        swim_tcp_ping_done(s, stream->id, why == NULL);
-    else if (stream->wanted && why)
-        swim_emit(s, KAP_SWIM_EV_JOIN_FAILED, NULL, &stream->addr, why);
-    else if (stream->wanted)
-        swim_emit(s, KAP_SWIM_EV_JOINED, NULL, &stream->addr, "");
+        swim_finish_tcp_ping(s, stream->id, why == NULL);
+    else if (stream->reports_result && why)
+        swim_emit_event(s, KAP_SWIM_EV_JOIN_FAILED, NULL, &stream->addr, why);
+    else if (stream->reports_result)
+        swim_emit_event(s, KAP_SWIM_EV_JOINED, NULL, &stream->addr, "");
 }
 
-static enum kap_status take_table(struct kap_swim *s, const struct swim_stream *stream, struct kap_str body,
-                                  struct kap_error *err)
+static enum kap_status handle_table_response(struct kap_swim *s, const struct swim_stream *stream, struct kap_str body,
+                                             struct kap_error *err)
 {
-    struct table t = { 0 };
+    struct peer_table t = { 0 };
     enum kap_status status = KAP_OK;
-    if (!get_table(body, &t))
+    if (!decode_table(body, &t))
         status = kap_fail(err, KAP_EINVAL, "damaged response");
-    t.join = stream->join;
+    t.is_join = stream->is_join;
     if (status == KAP_OK)
         status = check_table(s, &t, &stream->addr, err);
     if (status == KAP_OK) {
         merge_table(s, &t);
-        if (stream->join) {
-            swim_serf_join_intent(s);
-            swim_send_all(s);
+        if (stream->is_join) {
+            swim_serf_announce_join(s);
+            swim_schedule_send_all(s);
         }
     }
     kap_free(t.nodes);
     return status;
 }
 
-static enum kap_status take_answer(struct kap_swim *s, const struct swim_stream *stream, struct kap_str message,
-                                   struct kap_error *err)
+static enum kap_status handle_response(struct kap_swim *s, const struct swim_stream *stream, struct kap_str message,
+                                       struct kap_error *err)
 {
     const struct kap_str body = kap_strn(message.p + 1, message.n - 1);
     struct kap_wire_err refusal;
@@ -445,16 +445,17 @@ static enum kap_status take_answer(struct kap_swim *s, const struct swim_stream 
     if (message.p[0] == KAP_WIRE_ERR && KAP_WIRE_GET(body, kap_wire_err_desc, &refusal))
         return kap_fail(err, KAP_ESTATE, "refused: %.*s", (int)KAP_MIN(refusal.error.n, 512), refusal.error.p);
     if (stream->kind == SWIM_STREAM_PUSH_PULL && message.p[0] == KAP_WIRE_PUSH_PULL)
-        return take_table(s, stream, body, err);
+        return handle_table_response(s, stream, body, err);
     if (stream->kind == SWIM_STREAM_PING && message.p[0] == KAP_WIRE_ACK &&
         KAP_WIRE_GET(body, kap_wire_ack_desc, &ack) && ack.seq == stream->seq)
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "unexpected response");
 }
 
-enum kap_swim_stream_state kap_swim_stream_answer(struct kap_swim *s, uint64_t id, struct kap_str bytes, int64_t now_ns)
+enum kap_swim_stream_state kap_swim_handle_response(struct kap_swim *s, uint64_t id, struct kap_str bytes,
+                                                    int64_t now_ns)
 {
-    struct swim_stream *const found = s->enabled ? find_stream(s, id) : NULL;
+    struct swim_stream *const found = s->is_enabled ? find_stream(s, id) : NULL;
     if (!found)
         return KAP_SWIM_STREAM_DONE;
     s->now_ns = now_ns;
@@ -471,31 +472,31 @@ enum kap_swim_stream_state kap_swim_stream_answer(struct kap_swim *s, uint64_t i
     *found = s->streams[--s->n_streams];
     enum kap_status status = KAP_EINVAL;
     if (state == KAP_MSGPACK_OK)
-        status = take_answer(s, &stream, message, &err);
+        status = handle_response(s, &stream, message, &err);
     else
         s->stats.bad_streams++;
-    stream_over(s, &stream, status == KAP_OK ? NULL : err.msg);
+    report_stream_result(s, &stream, status == KAP_OK ? NULL : err.msg);
     return KAP_SWIM_STREAM_DONE;
 }
 
-void kap_swim_stream_failed(struct kap_swim *s, uint64_t id, const char *why, int64_t now_ns)
+void kap_swim_handle_stream_error(struct kap_swim *s, uint64_t id, const char *why, int64_t now_ns)
 {
-    struct swim_stream *const found = s->enabled ? find_stream(s, id) : NULL;
+    struct swim_stream *const found = s->is_enabled ? find_stream(s, id) : NULL;
     if (!found)
         return;
     s->now_ns = now_ns;
     const struct swim_stream stream = *found;
     *found = s->streams[--s->n_streams];
-    stream_over(s, &stream, why);
+    report_stream_result(s, &stream, why);
 }
 
 void swim_streams_tick(struct kap_swim *s)
 {
     for (size_t i = s->n_streams; i-- > 0;) {
-        if (s->streams[i].until_ns > s->now_ns)
+        if (s->streams[i].deadline_ns > s->now_ns)
             continue;
         const struct swim_stream stream = s->streams[i];
         s->streams[i] = s->streams[--s->n_streams];
-        stream_over(s, &stream, "i/o timeout");
+        report_stream_result(s, &stream, "i/o timeout");
     }
 }

@@ -9,37 +9,37 @@ struct swim_node *swim_find(const struct kap_swim *s, struct kap_str name)
     return kap_map_get(s->nodes, name);
 }
 
-struct swim_node *swim_find_known(const struct kap_swim *s, struct kap_str name)
+struct swim_node *swim_find_in_ring(const struct kap_swim *s, struct kap_str name)
 {
     struct swim_node *node = swim_find(s, name);
-    return node && node->known ? node : NULL;
+    return node && node->is_in_ring ? node : NULL;
 }
 
 /* At a random place in the probing order, so that newcomers are not probed by all at the same time. */
-static void list(struct kap_swim *s, struct swim_node *node)
+static void add_to_ring(struct kap_swim *s, struct swim_node *node)
 {
     KAP_GROW(s->ring, s->cap_ring, s->n_ring + 1);
     const size_t at = (size_t)kap_random_below(&s->random, s->n_ring + 1);
     s->ring[s->n_ring] = node;
     if (at != s->n_ring) {
         s->ring[s->n_ring] = s->ring[at];
-        s->ring[s->n_ring]->ring_at = s->n_ring;
+        s->ring[s->n_ring]->ring_index = s->n_ring;
         s->ring[at] = node;
     }
-    node->ring_at = at;
+    node->ring_index = at;
     s->n_ring++;
-    node->known = true;
+    node->is_in_ring = true;
 }
 
-void swim_unlist(struct kap_swim *s, struct swim_node *node)
+void swim_remove_from_ring(struct kap_swim *s, struct swim_node *node)
 {
-    if (!node->known)
+    if (!node->is_in_ring)
         return;
-    node->known = false;
-    node->suspicion.running = false;
+    node->is_in_ring = false;
+    node->suspicion.is_running = false;
     s->n_ring--;
-    s->ring[node->ring_at] = s->ring[s->n_ring];
-    s->ring[node->ring_at]->ring_at = node->ring_at;
+    s->ring[node->ring_index] = s->ring[s->n_ring];
+    s->ring[node->ring_index]->ring_index = node->ring_index;
     if (s->probe.target == node)
         s->probe = (struct swim_probe){ 0 };
 }
@@ -53,7 +53,7 @@ struct swim_node *swim_node_new(struct kap_swim *s, struct kap_str name)
     node->state = KAP_WIRE_STATE_DEAD;
     node->state_ns = s->now_ns;
     kap_map_put(s->nodes, name, node);
-    list(s, node);
+    add_to_ring(s, node);
     return node;
 }
 
@@ -67,9 +67,9 @@ void swim_node_free(struct swim_node *node)
 
 void swim_erase(struct kap_swim *s, struct swim_node *node, bool report)
 {
-    swim_unlist(s, node);
+    swim_remove_from_ring(s, node);
     if (report)
-        swim_emit(s, KAP_SWIM_EV_REAPED, node, NULL, "");
+        swim_emit_event(s, KAP_SWIM_EV_REAPED, node, NULL, "");
     kap_map_del(s->nodes, swim_name(node));
     swim_node_free(node);
 }
@@ -89,7 +89,7 @@ void swim_set_meta(struct swim_node *node, struct kap_str meta)
 }
 
 /* Stock members write the same tags in another order each time. */
-static bool same_tags(const struct swim_node *node, struct kap_str meta)
+static bool has_same_tags(const struct swim_node *node, struct kap_str meta)
 {
     struct kap_wire_tag tags[SWIM_TAGS];
     if (kap_str_eq(meta, kap_strn(node->meta, node->meta_n)))
@@ -109,11 +109,11 @@ static bool same_tags(const struct swim_node *node, struct kap_str meta)
 
 static void refresh_status(struct kap_swim *s, struct swim_node *node)
 {
-    static const enum kap_swim_status of_serf[] = {
+    static const enum kap_swim_status by_serf_status[] = {
         [SERF_NONE] = KAP_SWIM_FAILED, [SERF_ALIVE] = KAP_SWIM_ALIVE,   [SERF_LEAVING] = KAP_SWIM_LEAVING,
         [SERF_LEFT] = KAP_SWIM_LEFT,   [SERF_FAILED] = KAP_SWIM_FAILED,
     };
-    enum kap_swim_status status = of_serf[node->serf];
+    enum kap_swim_status status = by_serf_status[node->serf];
     if (status == KAP_SWIM_ALIVE && node->state == KAP_WIRE_STATE_SUSPECT)
         status = KAP_SWIM_SUSPECT;
     if (status == node->pub.status)
@@ -130,7 +130,7 @@ void swim_set_state(struct kap_swim *s, struct swim_node *node, enum kap_wire_st
     refresh_status(s, node);
 }
 
-void swim_set_serf(struct kap_swim *s, struct swim_node *node, enum serf_status serf)
+void swim_set_serf_status(struct kap_swim *s, struct swim_node *node, enum serf_status serf)
 {
     node->serf = serf;
     refresh_status(s, node);
@@ -155,44 +155,44 @@ void swim_broadcast_alive(struct kap_swim *s, const struct swim_node *node)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_alive(node, &b);
-    swim_queue(s, QUEUE_MEMBERS, swim_name(node), kap_buf_str(&b));
+    swim_queue_broadcast(s, QUEUE_MEMBERS, swim_name(node), kap_buf_str(&b));
 }
 
 /* Our own extension: a refutation competes with the timers of all members. Gossip takes most of a second and does
  * not reach one in fifty, so it may be late. Therefore the others also get it directly: one datagram each, at most
  * once in a gossip interval, and by the next tick, when all of a list being merged is known. */
-void swim_send_all(struct kap_swim *s)
+void swim_schedule_send_all(struct kap_swim *s)
 {
-    if (!s->report)
+    if (!s->is_send_all_due)
         s->send_all_ns = KAP_MAX(s->send_all_ns, s->now_ns);
-    s->report = true;
+    s->is_send_all_due = true;
 }
 
 /* A stock agent that misses the leave of an earlier life keeps its address for good, and ours do not pass that leave on. */
 static void send_earlier_leave(struct kap_swim *s)
 {
     const struct kap_str self = swim_name(s->self);
-    const struct kap_wire_accusation left = { .from = self, .node = self, .incarnation = s->reclaimed };
+    const struct kap_wire_accusation left = { .from = self, .node = self, .incarnation = s->reclaimed_incarnation };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_wire_put(&b, (uint8_t)KAP_WIRE_DEAD, &kap_wire_accusation_desc, &left);
     for (size_t i = 0; i < s->n_ring; i++) {
         if (s->ring[i] == s->self || s->ring[i]->pub.role == KAP_SWIM_MEMBER)
             continue;
         swim_send_bare(s, &s->ring[i]->pub.addr, kap_buf_str(&b), false);
-        s->report = true; /* It handles alive messages first, so it needs a later one. */
+        s->is_send_all_due = true; /* It handles alive messages first, so it needs a later one. */
     }
-    s->reclaimed = 0;
+    s->reclaimed_incarnation = 0;
 }
 
 void swim_send_all_tick(struct kap_swim *s)
 {
-    if (!s->report || s->now_ns < s->send_all_ns)
+    if (!s->is_send_all_due || s->now_ns < s->send_all_ns)
         return;
-    s->report = false;
+    s->is_send_all_due = false;
     s->send_all_ns = s->now_ns + s->cfg.gossip_interval_ns;
     if (s->leave != LEAVE_NO)
         return;
-    if (s->reclaimed)
+    if (s->reclaimed_incarnation)
         send_earlier_leave(s);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_alive(s->self, &b);
@@ -204,7 +204,7 @@ void swim_send_all_tick(struct kap_swim *s)
 }
 
 /* Ours alone: an accusation that is refuted already shows that its author missed the refutation. */
-static void answer_accuser(struct kap_swim *s, struct kap_str name)
+static void resend_refutation(struct kap_swim *s, struct kap_str name)
 {
     const struct swim_node *const accuser = swim_find(s, name);
     if (s->cfg.faults.no_refute || s->leave != LEAVE_NO || !accuser || accuser == s->self)
@@ -219,7 +219,7 @@ void swim_broadcast_accusation(struct kap_swim *s, enum kap_wire_type type, stru
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_wire_put(&b, (uint8_t)type, &kap_wire_accusation_desc, a);
-    swim_queue(s, QUEUE_MEMBERS, key, kap_buf_str(&b));
+    swim_queue_broadcast(s, QUEUE_MEMBERS, key, kap_buf_str(&b));
 }
 
 /* A new incarnation of ourselves. */
@@ -236,11 +236,11 @@ static void refute(struct kap_swim *s, uint32_t accused, struct kap_str by)
     if (s->incarnation < accused)
         s->incarnation = accused;
     swim_announce_self(s);
-    swim_send_all(s);
-    swim_health(s, 1);
+    swim_schedule_send_all(s);
+    swim_adjust_health(s, 1);
     s->stats.refutations++;
     KAP_AUTO_FREE char *text = kap_strndup(by.p ? by.p : "", by.n);
-    swim_emit(s, KAP_SWIM_EV_REFUTED, s->self, NULL, text);
+    swim_emit_event(s, KAP_SWIM_EV_REFUTED, s->self, NULL, text);
 }
 
 /* An earlier life of ours, at another address, is still in the others' tables. Stock members free a name only when
@@ -250,21 +250,21 @@ void swim_reclaim_name(struct kap_swim *s, uint32_t old_incarnation)
     const struct kap_str self = swim_name(s->self);
     const struct kap_wire_accusation left = { .from = self, .node = self, .incarnation = old_incarnation };
     swim_broadcast_accusation(s, KAP_WIRE_DEAD, KAP_STR("\0earlier life"), &left);
-    s->reclaimed = old_incarnation;
+    s->reclaimed_incarnation = old_incarnation;
     if (s->incarnation < old_incarnation)
         s->incarnation = old_incarnation;
     swim_announce_self(s);
-    swim_send_all(s);
+    swim_schedule_send_all(s);
 }
 
 /* ---- which processes are accepted ---- */
 
-static uint64_t name_hash(struct kap_str name)
+static uint64_t hash_name(struct kap_str name)
 {
     return kap_str_hash(name);
 }
 
-static struct kap_str tag_value(const struct kap_wire_tag *tags, size_t n, const char *key)
+static struct kap_str find_tag_value(const struct kap_wire_tag *tags, size_t n, const char *key)
 {
     for (size_t i = 0; i < n; i++)
         if (kap_str_is(tags[i].key, key))
@@ -272,12 +272,12 @@ static struct kap_str tag_value(const struct kap_wire_tag *tags, size_t n, const
     return (struct kap_str){ NULL, 0 };
 }
 
-const char *swim_refusal(const struct kap_swim *s, struct kap_str name, struct kap_str meta,
-                         enum kap_swim_role *ret_role)
+const char *swim_check_admission(const struct kap_swim *s, struct kap_str name, struct kap_str meta,
+                                 enum kap_swim_role *ret_role)
 {
     struct kap_wire_tag tags[SWIM_TAGS];
     const size_t n = kap_wire_tags_get(meta, tags, SWIM_TAGS);
-    const struct kap_str cluster = tag_value(tags, n, "cluster");
+    const struct kap_str cluster = find_tag_value(tags, n, "cluster");
     if (!kap_str_eq(cluster, kap_str(s->cluster_id)))
         return cluster.n ? "belongs to another cluster" : "has no cluster tag";
     *ret_role = s->io.admit ? s->io.admit(s->io.ctx, name, tags, n) : KAP_SWIM_MEMBER;
@@ -286,7 +286,7 @@ const char *swim_refusal(const struct kap_swim *s, struct kap_str name, struct k
 
 void swim_note_refused(struct kap_swim *s, struct kap_str name, const struct kap_swim_addr *addr, const char *why)
 {
-    const uint64_t hash = name_hash(name);
+    const uint64_t hash = hash_name(name);
     bool noted = false;
     for (size_t i = 0; i < SWIM_REFUSED && !noted; i++) {
         noted = s->refused[i].name_hash == hash && s->refused[i].until_ns > s->now_ns;
@@ -300,23 +300,23 @@ void swim_note_refused(struct kap_swim *s, struct kap_str name, const struct kap
     s->refused[slot].name_hash = hash;
     s->refused[slot].until_ns = s->now_ns + KAP_MINUTE;
     KAP_AUTO_FREE char *text = kap_asprintf("%.*s %s", KAP_STR_ARG(name), why);
-    swim_emit(s, KAP_SWIM_EV_REFUSED, NULL, addr, text);
+    swim_emit_event(s, KAP_SWIM_EV_REFUSED, NULL, addr, text);
 }
 
 /* A packet that cannot be decrypted has no name, only an address that anyone can fake: at most one event in ten
  * seconds. */
-void swim_note_unsealed(struct kap_swim *s, const struct kap_swim_addr *from, const char *why)
+void swim_note_decrypt_error(struct kap_swim *s, const struct kap_swim_addr *from, const char *why)
 {
     s->stats.unsealed++;
-    if (s->now_ns < s->unsealed_ns)
+    if (s->now_ns < s->decrypt_event_ns)
         return;
-    s->unsealed_ns = s->now_ns + 10 * KAP_S;
-    swim_emit(s, KAP_SWIM_EV_REFUSED, NULL, from, why);
+    s->decrypt_event_ns = s->now_ns + 10 * KAP_S;
+    swim_emit_event(s, KAP_SWIM_EV_REFUSED, NULL, from, why);
 }
 
 bool swim_is_refused(const struct kap_swim *s, struct kap_str name)
 {
-    const uint64_t hash = name_hash(name);
+    const uint64_t hash = hash_name(name);
     for (size_t i = 0; i < SWIM_REFUSED; i++)
         if (s->refused[i].name_hash == hash && s->refused[i].until_ns > s->now_ns)
             return true;
@@ -325,7 +325,7 @@ bool swim_is_refused(const struct kap_swim *s, struct kap_str name)
 
 /* ---- alive ---- */
 
-static bool vsn_sane(const struct kap_msgpack_vsn *v)
+static bool is_vsn_valid(const struct kap_msgpack_vsn *v)
 {
     return v->n == 0 || (v->v[0] != 0 && v->v[1] != 0 && v->v[0] <= v->v[1]);
 }
@@ -333,27 +333,27 @@ static bool vsn_sane(const struct kap_msgpack_vsn *v)
 /* A process at another address has our name. An earlier process of ours is silent once the name is claimed; a
  * process with a copy of our identity claims it again. The older process stays: a newer one gives way after some
  * seconds. Of two new processes the one with the larger address gives way first. */
-static void handle_rival(struct kap_swim *s, const struct kap_wire_alive *a, const struct kap_swim_addr *addr)
+static void handle_name_conflict(struct kap_swim *s, const struct kap_wire_alive *a, const struct kap_swim_addr *addr)
 {
-    enum { PATIENCE = 3, MORE_PATIENCE = 7 }; /* seconds in which the other claims it, every other one or so */
+    enum { FEW_CLAIMS = 3, MANY_CLAIMS = 7 }; /* seconds in which the other claims it, every other one or so */
     if (a->incarnation < s->incarnation)
         return; /* claimed already */
-    if (s->rival.seconds == 0 || s->now_ns - s->rival.last_ns > KAP_MINUTE) {
-        s->rival.seconds = 0;
+    if (s->rival.claims == 0 || s->now_ns - s->rival.last_ns > KAP_MINUTE) {
+        s->rival.claims = 0;
         s->rival.first_ns = s->now_ns;
     }
-    const bool newcomer = s->rival.first_ns - s->enabled_ns < KAP_MINUTE;
+    const bool is_newcomer = s->rival.first_ns - s->enabled_ns < KAP_MINUTE;
     const int order = memcmp(addr->ip, s->self->pub.addr.ip, sizeof addr->ip);
-    const bool yields = order < 0 || (order == 0 && addr->port < s->self->pub.addr.port);
-    if (s->rival.seconds == 0 || s->now_ns - s->rival.last_ns >= KAP_S) {
+    const bool has_larger_addr = order < 0 || (order == 0 && addr->port < s->self->pub.addr.port);
+    if (s->rival.claims == 0 || s->now_ns - s->rival.last_ns >= KAP_S) {
         s->rival.last_ns = s->now_ns;
-        if (++s->rival.seconds > 1 || !newcomer) {
+        if (++s->rival.claims > 1 || !is_newcomer) {
             s->stats.conflicts++;
-            swim_emit(s, KAP_SWIM_EV_CONFLICT, s->self, addr, "");
+            swim_emit_event(s, KAP_SWIM_EV_CONFLICT, s->self, addr, "");
         }
     }
-    if (newcomer && s->rival.seconds > (yields ? PATIENCE : MORE_PATIENCE))
-        swim_emit(s, KAP_SWIM_EV_OUSTED, s->self, addr, "");
+    if (is_newcomer && s->rival.claims > (has_larger_addr ? FEW_CLAIMS : MANY_CLAIMS))
+        swim_emit_event(s, KAP_SWIM_EV_NAME_LOST, s->self, addr, "");
     else
         swim_reclaim_name(s, a->incarnation);
 }
@@ -362,7 +362,7 @@ static void handle_rival(struct kap_swim *s, const struct kap_wire_alive *a, con
 static void handle_alive_self(struct kap_swim *s, const struct kap_wire_alive *a, const struct kap_swim_addr *addr)
 {
     if (!kap_swim_addr_eq(addr, &s->self->pub.addr)) {
-        handle_rival(s, a, addr);
+        handle_name_conflict(s, a, addr);
         return;
     }
     if (a->incarnation < s->incarnation)
@@ -375,19 +375,19 @@ static void handle_alive_self(struct kap_swim *s, const struct kap_wire_alive *a
 
 /* May a known node be at another address? Stock members say only when it left. Ours accept a newer incarnation at
  * once: a member's name is a UUID of its own, so this is the same member restarted elsewhere. */
-static bool may_move(const struct swim_node *node, enum kap_swim_role role, uint32_t incarnation)
+static bool may_change_addr(const struct swim_node *node, enum kap_swim_role role, uint32_t incarnation)
 {
-    return !node->known || node->state == KAP_WIRE_STATE_LEFT ||
+    return !node->is_in_ring || node->state == KAP_WIRE_STATE_LEFT ||
            (role == KAP_SWIM_MEMBER && incarnation > node->pub.incarnation);
 }
 
-static void take_over(struct kap_swim *s, struct swim_node *node, const struct kap_wire_alive *a,
-                      const struct kap_swim_addr *addr, enum kap_swim_role role)
+static void apply_alive(struct kap_swim *s, struct swim_node *node, const struct kap_wire_alive *a,
+                        const struct kap_swim_addr *addr, enum kap_swim_role role)
 {
     const enum kap_wire_state before = node->state;
     const bool moved = !kap_swim_addr_eq(addr, &node->pub.addr);
-    const bool changed = moved || role != node->pub.role || !same_tags(node, a->meta);
-    node->suspicion.running = false;
+    const bool changed = moved || role != node->pub.role || !has_same_tags(node, a->meta);
+    node->suspicion.is_running = false;
     if (!kap_str_eq(a->meta, kap_strn(node->meta, node->meta_n)) || !node->tags)
         swim_set_meta(node, a->meta);
     node->vsn = a->vsn;
@@ -397,13 +397,13 @@ static void take_over(struct kap_swim *s, struct swim_node *node, const struct k
     swim_set_state(s, node, KAP_WIRE_STATE_ALIVE);
     swim_broadcast_alive(s, node);
     if (before == KAP_WIRE_STATE_DEAD || before == KAP_WIRE_STATE_LEFT) {
-        swim_serf_up(s, node);
+        swim_serf_on_alive(s, node);
         return;
     }
     if (before == KAP_WIRE_STATE_SUSPECT)
-        swim_emit(s, KAP_SWIM_EV_RECOVERED, node, NULL, "");
+        swim_emit_event(s, KAP_SWIM_EV_RECOVERED, node, NULL, "");
     if (changed)
-        swim_emit(s, KAP_SWIM_EV_UPDATED, node, NULL, "");
+        swim_emit_event(s, KAP_SWIM_EV_UPDATED, node, NULL, "");
 }
 
 void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
@@ -411,7 +411,7 @@ void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
     struct kap_swim_addr addr;
     const uint16_t port = a->port ? a->port : s->cfg.addr.port;
     if (a->node.n == 0 || a->node.n > KAP_WIRE_NAME_BYTES || a->meta.n > SWIM_META_BYTES ||
-        memchr(a->node.p, 0, a->node.n) || !swim_addr_from(a->addr, port, &addr) || !vsn_sane(&a->vsn))
+        memchr(a->node.p, 0, a->node.n) || !swim_make_addr(a->addr, port, &addr) || !is_vsn_valid(&a->vsn))
         return;
     struct swim_node *node = swim_find(s, a->node);
     if (node == s->self) {
@@ -420,7 +420,7 @@ void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
         return;
     }
     enum kap_swim_role role = KAP_SWIM_OBSERVER;
-    const char *why = swim_refusal(s, a->node, a->meta, &role);
+    const char *why = swim_check_admission(s, a->node, a->meta, &role);
     if (why) {
         swim_note_refused(s, a->node, &addr, why);
         return;
@@ -430,23 +430,23 @@ void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
             return;
         node = swim_node_new(s, a->node);
         node->pub.addr = addr;
-    } else if (!node->known) {
+    } else if (!node->is_in_ring) {
         /* Memberlist forgot it: to its rules this is a stranger. */
-        list(s, node);
+        add_to_ring(s, node);
         swim_set_state(s, node, KAP_WIRE_STATE_DEAD);
         node->pub.incarnation = 0;
         node->pub.addr = addr;
     }
     if (!kap_swim_addr_eq(&addr, &node->pub.addr)) {
-        if (!may_move(node, role, a->incarnation)) {
+        if (!may_change_addr(node, role, a->incarnation)) {
             s->stats.conflicts++;
-            swim_emit(s, KAP_SWIM_EV_CONFLICT, node, &addr, "");
+            swim_emit_event(s, KAP_SWIM_EV_CONFLICT, node, &addr, "");
             return;
         }
     } else if (a->incarnation <= node->pub.incarnation) {
         return;
     }
-    take_over(s, node, a, &addr, role);
+    apply_alive(s, node, a, &addr, role);
 }
 
 /* ---- suspect ---- */
@@ -463,37 +463,37 @@ static void rearm_suspicions(struct kap_swim *s)
 {
     s->suspicion_ns = INT64_MAX;
     for (size_t i = 0; i < s->n_ring; i++)
-        if (s->ring[i]->suspicion.running)
+        if (s->ring[i]->suspicion.is_running)
             s->suspicion_ns = KAP_MIN(s->suspicion_ns, s->ring[i]->suspicion.fire_ns);
 }
 
 static void start_suspicion(struct kap_swim *s, struct swim_node *node, struct kap_str from)
 {
     struct swim_suspicion *const sus = &node->suspicion;
-    *sus = (struct swim_suspicion){ .running = true, .start_ns = s->now_ns };
-    const unsigned wanted = s->cfg.suspicion_mult > 2 ? s->cfg.suspicion_mult - 2 : 0;
-    sus->wanted = s->n_ring < 2 + (size_t)wanted ? 0 : KAP_MIN(wanted, SWIM_ACCUSERS - 1U);
+    *sus = (struct swim_suspicion){ .is_running = true, .start_ns = s->now_ns };
+    const unsigned needed = s->cfg.suspicion_mult > 2 ? s->cfg.suspicion_mult - 2 : 0;
+    sus->confirmations_needed = s->n_ring < 2 + (size_t)needed ? 0 : KAP_MIN(needed, SWIM_ACCUSERS - 1U);
     sus->min_ns = suspicion_min_ns(s);
     sus->max_ns = (int64_t)s->cfg.suspicion_max_mult * sus->min_ns;
-    sus->accusers[0] = name_hash(from);
+    sus->accusers[0] = hash_name(from);
     if (s->cfg.faults.no_lifeguard)
-        sus->wanted = 0;
-    sus->fire_ns = s->now_ns + (sus->wanted ? sus->max_ns : sus->min_ns);
+        sus->confirmations_needed = 0;
+    sus->fire_ns = s->now_ns + (sus->confirmations_needed ? sus->max_ns : sus->min_ns);
     rearm_suspicions(s);
 }
 
 /* True: the accuser is new and counts, so that the accusation is passed on. */
-static bool confirm(struct kap_swim *s, struct swim_node *node, struct kap_str from)
+static bool confirm_suspicion(struct kap_swim *s, struct swim_node *node, struct kap_str from)
 {
     struct swim_suspicion *const sus = &node->suspicion;
-    if (sus->confirmed >= sus->wanted)
+    if (sus->confirmations >= sus->confirmations_needed)
         return false;
-    const uint64_t hash = name_hash(from);
-    for (unsigned i = 0; i <= sus->confirmed; i++)
+    const uint64_t hash = hash_name(from);
+    for (unsigned i = 0; i <= sus->confirmations; i++)
         if (sus->accusers[i] == hash)
             return false;
-    sus->accusers[++sus->confirmed] = hash;
-    const double part = log((double)sus->confirmed + 1.0) / log((double)sus->wanted + 1.0);
+    sus->accusers[++sus->confirmations] = hash;
+    const double part = log((double)sus->confirmations + 1.0) / log((double)sus->confirmations_needed + 1.0);
     const int64_t span = sus->max_ns - sus->min_ns;
     int64_t timeout = sus->max_ns - (int64_t)((double)span * part);
     timeout -= timeout % KAP_MS;
@@ -504,14 +504,14 @@ static bool confirm(struct kap_swim *s, struct swim_node *node, struct kap_str f
 
 void swim_handle_suspect(struct kap_swim *s, const struct kap_wire_accusation *a)
 {
-    struct swim_node *const node = swim_find_known(s, a->node);
+    struct swim_node *const node = swim_find_in_ring(s, a->node);
     if (!node || a->incarnation < node->pub.incarnation) {
         if (node && node == s->self)
-            answer_accuser(s, a->from);
+            resend_refutation(s, a->from);
         return;
     }
-    if (node->suspicion.running) {
-        if (confirm(s, node, a->from))
+    if (node->suspicion.is_running) {
+        if (confirm_suspicion(s, node, a->from))
             swim_broadcast_accusation(s, KAP_WIRE_SUSPECT, a->node, a);
         return;
     }
@@ -526,16 +526,16 @@ void swim_handle_suspect(struct kap_swim *s, const struct kap_wire_accusation *a
     node->pub.incarnation = a->incarnation;
     swim_set_state(s, node, KAP_WIRE_STATE_SUSPECT);
     start_suspicion(s, node, a->from);
-    s->stats.suspicions_heard++;
+    s->stats.suspicions_started++;
     KAP_AUTO_FREE char *text = kap_strndup(a->from.p ? a->from.p : "", a->from.n);
-    swim_emit(s, KAP_SWIM_EV_SUSPECT, node, NULL, text);
+    swim_emit_event(s, KAP_SWIM_EV_SUSPECT, node, NULL, text);
 }
 
 /* Lifeguard waits for two further accusers, and probes more slowly when its helpers do not answer. If several members fail
  * together, both take up to half a minute. */
-void kap_swim_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns)
+void kap_swim_report_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns)
 {
-    struct swim_node *const node = swim_find_known(s, name);
+    struct swim_node *const node = swim_find_in_ring(s, name);
     if (!node || node == s->self || s->leave != LEAVE_NO)
         return;
     s->now_ns = now_ns;
@@ -544,7 +544,7 @@ void kap_swim_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_n
                                            .incarnation = node->pub.incarnation };
     swim_handle_suspect(s, &a);
     struct swim_suspicion *const sus = &node->suspicion;
-    sus->wanted = sus->confirmed;
+    sus->confirmations_needed = sus->confirmations;
     sus->fire_ns = sus->start_ns + sus->min_ns;
     rearm_suspicions(s);
 }
@@ -555,7 +555,7 @@ void swim_fire_suspicions(struct kap_swim *s)
         return;
     for (size_t i = 0; i < s->n_ring; i++) {
         struct swim_node *const node = s->ring[i];
-        if (!node->suspicion.running || node->suspicion.fire_ns > s->now_ns)
+        if (!node->suspicion.is_running || node->suspicion.fire_ns > s->now_ns)
             continue;
         const struct kap_wire_accusation dead = { .from = swim_name(s->self),
                                                   .node = swim_name(node),
@@ -570,10 +570,10 @@ void swim_fire_suspicions(struct kap_swim *s)
 
 void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
 {
-    struct swim_node *const node = swim_find_known(s, a->node);
+    struct swim_node *const node = swim_find_in_ring(s, a->node);
     if (!node || a->incarnation < node->pub.incarnation) {
         if (node && node == s->self)
-            answer_accuser(s, a->from);
+            resend_refutation(s, a->from);
         return;
     }
     /* Our own extension: a member that returns from a partition declares the others dead. They have had no chance to refute
@@ -583,7 +583,7 @@ void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
         swim_handle_suspect(s, a);
         return;
     }
-    node->suspicion.running = false;
+    node->suspicion.is_running = false;
     if (node->state == KAP_WIRE_STATE_DEAD || node->state == KAP_WIRE_STATE_LEFT)
         return;
     if (node == s->self && s->leave == LEAVE_NO) {
@@ -594,5 +594,5 @@ void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
     node->pub.incarnation = a->incarnation;
     swim_set_state(s, node, left ? KAP_WIRE_STATE_LEFT : KAP_WIRE_STATE_DEAD);
     KAP_AUTO_FREE char *by = kap_strndup(a->from.p ? a->from.p : "", a->from.n);
-    swim_serf_gone(s, node, by);
+    swim_serf_on_dead(s, node, by);
 }

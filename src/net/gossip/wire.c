@@ -178,14 +178,14 @@ void kap_wire_compound_put(struct kap_buf *b, const struct kap_str *parts, size_
         kap_buf_add(b, parts[i]);
 }
 
-static uint32_t crc_of(struct kap_str s)
+static uint32_t compute_crc(struct kap_str s)
 {
     return (uint32_t)crc32(0, (const Bytef *)s.p, (uInt)s.n);
 }
 
 void kap_wire_crc_put(struct kap_buf *b, struct kap_str message)
 {
-    const uint32_t crc = crc_of(message);
+    const uint32_t crc = compute_crc(message);
     const char head[5] = { KAP_WIRE_CRC, (char)(crc >> 24), (char)(crc >> 16), (char)(crc >> 8), (char)crc };
     kap_buf_addn(b, head, sizeof head);
     kap_buf_add(b, message);
@@ -200,7 +200,7 @@ bool kap_wire_crc_get(struct kap_str in, struct kap_str *ret)
     const uint8_t *p = (const uint8_t *)in.p;
     const uint32_t crc = (uint32_t)p[1] << 24 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 8 | p[4];
     const struct kap_str rest = kap_strn(in.p + 5, in.n - 5);
-    if (crc_of(rest) != crc)
+    if (compute_crc(rest) != crc)
         return false;
     *ret = rest;
     return true;
@@ -231,7 +231,7 @@ enum kap_status kap_wire_compress_get(struct kap_str body, size_t limit_bytes, s
  * full meta is under 1 KiB); the bound keeps a slow sender from making us scan the same bytes for ever. */
 enum { OBJECT_BYTES = 64 << 10 };
 
-static enum kap_msgpack_state step_over(struct kap_wire_scan *scan, struct kap_str in, bool bounded)
+static enum kap_msgpack_state skip_object(struct kap_wire_scan *scan, struct kap_str in, bool bounded)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(kap_strn(in.p + scan->at, in.n - scan->at));
     kap_msgpack_skip(&r);
@@ -277,7 +277,7 @@ static enum kap_msgpack_state scan_push_pull(struct kap_wire_scan *scan, struct 
         scan->tail_bytes = h.user_state_bytes;
     }
     for (; scan->nodes_left > 0; scan->nodes_left--) {
-        const enum kap_msgpack_state s = step_over(scan, in, true);
+        const enum kap_msgpack_state s = skip_object(scan, in, true);
         if (s != KAP_MSGPACK_OK)
             return s;
     }
@@ -312,10 +312,10 @@ enum kap_msgpack_state kap_wire_scan(struct kap_wire_scan *scan, struct kap_str 
     case KAP_WIRE_USER: return scan_user(scan, in);
     case KAP_WIRE_COMPRESS:
         /* Its first object is map, key, integer, key and one raw string: the scan is short at any size. */
-        return step_over(scan, in, false);
+        return skip_object(scan, in, false);
     case KAP_WIRE_PING:
     case KAP_WIRE_ACK:
-    case KAP_WIRE_ERR: return step_over(scan, in, true);
+    case KAP_WIRE_ERR: return skip_object(scan, in, true);
     default: return KAP_MSGPACK_BAD;
     }
 }

@@ -30,9 +30,9 @@ enum data_type { TYPE_STRING, TYPE_FLOAT, TYPE_INT, TYPE_UINT, TYPE_BOOL, TYPE_T
 struct column {
     enum column_kind kind;
     enum data_type type;
-    bool group;
+    bool is_in_group_key;
     const struct kap_sym *name;
-    char *fallback; /* of #default; NULL: none */
+    char *default_value; /* of #default; NULL: none */
 };
 
 struct kap_flux {
@@ -42,9 +42,9 @@ struct kap_flux {
     size_t line; /* of the record being read, from 1 */
     struct column *columns;
     size_t ncolumns, cap;
-    bool header_next, error_next, in_header;
-    struct kap_buf table; /* the number of the open one */
-    struct kap_block *open;
+    bool expects_header, expects_error, is_in_header;
+    struct kap_buf table_number; /* the number of the open one */
+    struct kap_block *open_block;
     struct kap_field *row;
     struct kap_tag *tags;
 };
@@ -59,10 +59,10 @@ struct kap_flux *kap_flux_new(kap_result_fn fn, void *ctx)
     return f;
 }
 
-static void forget_columns(struct kap_flux *f)
+static void clear_columns(struct kap_flux *f)
 {
     for (size_t i = 0; i < f->ncolumns; i++)
-        kap_free(f->columns[i].fallback);
+        kap_free(f->columns[i].default_value);
     f->ncolumns = 0;
 }
 
@@ -70,10 +70,10 @@ void kap_flux_free(struct kap_flux *f)
 {
     if (!f)
         return;
-    forget_columns(f);
-    kap_block_free(f->open);
+    clear_columns(f);
+    kap_block_free(f->open_block);
     kap_buf_done(&f->record.text);
-    kap_buf_done(&f->table);
+    kap_buf_done(&f->table_number);
     kap_free(f->record.fields);
     kap_free(f->columns);
     kap_free(f->row);
@@ -87,9 +87,9 @@ static struct kap_str field_at(const struct kap_flux *f, size_t i)
     return i < r->n ? kap_strn(kap_buf_str(&r->text).p + r->fields[i].from, r->fields[i].n) : KAP_STR("");
 }
 
-static enum kap_status hand_over(struct kap_flux *f, struct kap_error *err)
+static enum kap_status emit_table(struct kap_flux *f, struct kap_error *err)
 {
-    struct kap_block *b = KAP_STEAL(f->open);
+    struct kap_block *b = KAP_STEAL(f->open_block);
     return b ? f->fn(f->ctx, b, err) : KAP_OK;
 }
 
@@ -117,13 +117,13 @@ static enum kap_status read_type(struct kap_str s, enum data_type *ret, struct k
 }
 
 /* Annotations are in any order; the first one of a header drops the columns of the previous table. */
-static enum kap_status annotate(struct kap_flux *f, struct kap_str kind, struct kap_error *err)
+static enum kap_status read_annotation(struct kap_flux *f, struct kap_str kind, struct kap_error *err)
 {
     const size_t n = f->record.n > LEADING_COLUMNS ? f->record.n - LEADING_COLUMNS : 0;
-    if (!f->in_header) {
-        KAP_TRY(hand_over(f, err));
-        forget_columns(f);
-        f->in_header = true;
+    if (!f->is_in_header) {
+        KAP_TRY(emit_table(f, err));
+        clear_columns(f);
+        f->is_in_header = true;
     }
     if (n > KAP_FLUX_COLUMNS)
         return kap_fail(err, KAP_ELIMIT, "a table has more than %d columns", KAP_FLUX_COLUMNS);
@@ -136,17 +136,17 @@ static enum kap_status annotate(struct kap_flux *f, struct kap_str kind, struct 
         if (kap_str_is(kind, "#datatype")) {
             KAP_TRY(read_type(value, &c->type, err));
         } else if (kap_str_is(kind, "#group")) {
-            c->group = kap_str_is(value, "true");
+            c->is_in_group_key = kap_str_is(value, "true");
         } else if (kap_str_is(kind, "#default") && value.n) {
-            kap_free(c->fallback);
-            c->fallback = kap_strndup(value.p, value.n);
+            kap_free(c->default_value);
+            c->default_value = kap_strndup(value.p, value.n);
         }
     }
-    f->header_next = true;
+    f->expects_header = true;
     return KAP_OK;
 }
 
-static enum column_kind kind_of(struct kap_str name, bool group)
+static enum column_kind classify_column(struct kap_str name, bool group)
 {
     if (kap_str_is(name, "_measurement"))
         return COLUMN_NAME;
@@ -163,12 +163,12 @@ static enum kap_status read_header(struct kap_flux *f, struct kap_error *err)
         return kap_fail(err, KAP_EINVAL, "%zu names for %zu columns", f->record.n, f->ncolumns + LEADING_COLUMNS);
     for (size_t i = 0; i < f->ncolumns; i++) {
         const struct kap_str name = field_at(f, LEADING_COLUMNS + i);
-        f->columns[i].kind = kind_of(name, f->columns[i].group);
+        f->columns[i].kind = classify_column(name, f->columns[i].is_in_group_key);
         f->columns[i].name = kap_sym(name);
     }
     f->row = kap_realloc(f->row, (f->ncolumns + 1) * sizeof *f->row);
     f->tags = kap_realloc(f->tags, (f->ncolumns + 1) * sizeof *f->tags);
-    f->header_next = f->in_header = false;
+    f->expects_header = f->is_in_header = false;
     return KAP_OK;
 }
 
@@ -177,7 +177,7 @@ static enum kap_status read_header(struct kap_flux *f, struct kap_error *err)
 static struct kap_str value_at(const struct kap_flux *f, size_t column)
 {
     const struct kap_str s = field_at(f, LEADING_COLUMNS + column);
-    const char *fallback = f->columns[column].fallback;
+    const char *fallback = f->columns[column].default_value;
     return s.n == 0 && fallback ? kap_str(fallback) : s;
 }
 
@@ -226,10 +226,10 @@ static void open_table(struct kap_flux *f)
             f->tags[n++] = (struct kap_tag){ c->name, value_at(f, i) };
     }
     const struct kap_tags *tags = kap_tags_new(f->tags, n);
-    f->open = kap_block_new(name, tags, false);
+    f->open_block = kap_block_new(name, tags, false);
     kap_tags_unref(tags);
-    kap_buf_reset(&f->table);
-    kap_buf_add(&f->table, field_at(f, LEADING_COLUMNS - 1));
+    kap_buf_reset(&f->table_number);
+    kap_buf_add(&f->table_number, field_at(f, LEADING_COLUMNS - 1));
 }
 
 static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
@@ -240,9 +240,9 @@ static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
         return kap_fail(err, KAP_EINVAL, "a row without #datatype and #group above it");
     if (f->record.n != f->ncolumns + LEADING_COLUMNS)
         return kap_fail(err, KAP_EINVAL, "%zu values for %zu columns", f->record.n, f->ncolumns + LEADING_COLUMNS);
-    if (f->open && !kap_str_eq(kap_buf_str(&f->table), field_at(f, LEADING_COLUMNS - 1)))
-        KAP_TRY(hand_over(f, err));
-    if (!f->open)
+    if (f->open_block && !kap_str_eq(kap_buf_str(&f->table_number), field_at(f, LEADING_COLUMNS - 1)))
+        KAP_TRY(emit_table(f, err));
+    if (!f->open_block)
         open_table(f);
     bool has_time = false;
     for (size_t i = 0; i < f->ncolumns; i++) {
@@ -260,7 +260,7 @@ static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
     }
     if (n == 0)
         return KAP_OK;
-    struct kap_block *b = f->open;
+    struct kap_block *b = f->open_block;
     if (has_time && (!b->has_time || time_ns > b->time_ns)) {
         b->time_ns = time_ns;
         b->has_time = true;
@@ -275,17 +275,17 @@ static enum kap_status read_record(struct kap_flux *f, struct kap_error *err)
     const struct kap_str first = field_at(f, 0);
     if (f->record.n < LEADING_COLUMNS)
         return KAP_OK;
-    if (f->error_next)
+    if (f->expects_error)
         return kap_fail(err, KAP_EIO, "flux query error: %.*s", KAP_STR_ARG(field_at(f, 1)));
     if (first.n && first.p[0] == '#')
-        return annotate(f, first, err);
+        return read_annotation(f, first, err);
     if (first.n)
         return KAP_OK;
     if (kap_str_is(field_at(f, 1), "error") && kap_str_is(field_at(f, 2), "reference")) {
-        f->error_next = true;
+        f->expects_error = true;
         return KAP_OK;
     }
-    return f->header_next ? read_header(f, err) : read_row(f, err);
+    return f->expects_header ? read_header(f, err) : read_row(f, err);
 }
 
 /* --- cutting --- */
@@ -298,7 +298,7 @@ static void end_field(struct record *r)
     r->state = CSV_START;
 }
 
-static enum kap_status named(enum kap_status st, const struct kap_flux *f, struct kap_error *err)
+static enum kap_status add_line_to_error(enum kap_status st, const struct kap_flux *f, struct kap_error *err)
 {
     if (st == KAP_EINVAL || st == KAP_ELIMIT)
         kap_wrap(err, "annotated CSV, line %zu", f->line);
@@ -311,7 +311,7 @@ static enum kap_status end_record(struct kap_flux *f, struct kap_error *err)
     const bool empty = r->n == 0 && r->text.n == 0 && r->state == CSV_START;
     if (!empty)
         end_field(r);
-    const enum kap_status st = named(read_record(f, err), f, err);
+    const enum kap_status st = add_line_to_error(read_record(f, err), f, err);
     kap_buf_reset(&r->text);
     r->n = r->from = 0;
     r->state = CSV_START;
@@ -319,7 +319,7 @@ static enum kap_status end_record(struct kap_flux *f, struct kap_error *err)
     return st;
 }
 
-static enum kap_status take_byte(struct kap_flux *f, char c, struct kap_error *err)
+static enum kap_status parse_byte(struct kap_flux *f, char c, struct kap_error *err)
 {
     struct record *r = &f->record;
     if (r->state == CSV_QUOTED) {
@@ -341,24 +341,24 @@ static enum kap_status take_byte(struct kap_flux *f, char c, struct kap_error *e
         r->state = CSV_PLAIN;
     }
     if (r->text.failed || r->n > KAP_FLUX_COLUMNS + LEADING_COLUMNS)
-        return named(kap_fail(err, KAP_ELIMIT, "a record is too long"), f, err);
+        return add_line_to_error(kap_fail(err, KAP_ELIMIT, "a record is too long"), f, err);
     return KAP_OK;
 }
 
 enum kap_status kap_flux_feed(struct kap_flux *f, struct kap_str piece, struct kap_error *err)
 {
     for (size_t i = 0; i < piece.n; i++)
-        KAP_TRY(take_byte(f, piece.p[i], err));
+        KAP_TRY(parse_byte(f, piece.p[i], err));
     return KAP_OK;
 }
 
 enum kap_status kap_flux_end(struct kap_flux *f, struct kap_error *err)
 {
     if (f->record.state == CSV_QUOTED)
-        return named(kap_fail(err, KAP_EINVAL, "unexpected end inside quotes"), f, err);
+        return add_line_to_error(kap_fail(err, KAP_EINVAL, "unexpected end inside quotes"), f, err);
     if (f->record.n || f->record.text.n)
         KAP_TRY(end_record(f, err));
-    if (f->error_next)
-        return named(kap_fail(err, KAP_EINVAL, "unexpected end: an error without its text"), f, err);
-    return hand_over(f, err);
+    if (f->expects_error)
+        return add_line_to_error(kap_fail(err, KAP_EINVAL, "unexpected end: an error without its text"), f, err);
+    return emit_table(f, err);
 }

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#define TOKEN_S 300
+#define JWT_LIFETIME_S 300
 
 CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
 {
@@ -20,7 +20,7 @@ CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
     return h ? h : curl_easy_init();
 }
 
-void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h)
+void kap_influxdb_release_handle(struct kap_influxdb *db, CURL *h)
 {
     if (!h)
         return;
@@ -37,7 +37,7 @@ void kap_influxdb_response_done(struct kap_influxdb_response *a)
     kap_buf_done(&a->text);
 }
 
-static size_t keep(char *p, size_t size, size_t n, void *ctx)
+static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_influxdb_response *a = ctx;
     kap_buf_addn(&a->text, p, size * n);
@@ -54,7 +54,7 @@ static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_set
     if (s->shared_secret[0]) {
         const int64_t now_s = kap_clock_wall(&kap_clock_system) / INT64_C(1000000000);
         kap_buf_adds(&text, "Authorization: Bearer ");
-        kap_influxdb_bearer(&text, kap_str(s->username), now_s + TOKEN_S, kap_str(s->shared_secret));
+        kap_influxdb_add_jwt(&text, kap_str(s->username), now_s + JWT_LIFETIME_S, kap_str(s->shared_secret));
         return kap_http_header(headers, text.p);
     }
     if (s->username[0]) {
@@ -65,7 +65,8 @@ static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_set
     return headers;
 }
 
-struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
+struct curl_slist *kap_influxdb_set_up_handle(CURL *h, const struct kap_influxdb_settings *s,
+                                              struct curl_slist *headers)
 {
     kap_http_follow(h);
     curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)(KAP_INFLUXDB_TIMEOUT_NS / 1000000));
@@ -89,37 +90,37 @@ void kap_influxdb_watch_connection(CURL *h)
     curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
 }
 
-void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
-                        const struct kap_influxdb_call *c, struct kap_influxdb_response *a)
+void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, const char *url,
+                             const struct kap_influxdb_call *c, struct kap_influxdb_response *a)
 {
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    KAP_AUTO_BUF struct kap_buf full_url = { 0 };
     const int64_t timeout_ns = s->timeout_ns > 0 ? s->timeout_ns : KAP_INFLUXDB_TIMEOUT_NS;
     a->status = 0;
     a->retry_after_s = 0;
-    a->why[0] = '\0';
+    a->curl_error[0] = '\0';
     kap_buf_reset(&a->text);
     a->text.max = KAP_INFLUXDB_RESPONSE_BYTES;
     curl_easy_reset(h);
     struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     if (c->body.n) /* else curl says that it is a form, which InfluxDB 3 wants of a query */
         headers = curl_slist_append(headers, "Content-Type: text/plain; charset=utf-8");
-    if (c->packed)
+    if (c->is_gzipped)
         headers = curl_slist_append(headers, "Content-Encoding: gzip");
-    a->headers = kap_influxdb_set_up(h, s, headers);
-    kap_buf_addf(&whole, "%s/%s", url, c->path);
-    kap_http_url(h, kap_buf_str(&whole));
+    a->headers = kap_influxdb_set_up_handle(h, s, headers);
+    kap_buf_addf(&full_url, "%s/%s", url, c->path);
+    kap_http_url(h, kap_buf_str(&full_url));
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)((c->timeout_ns ? c->timeout_ns : timeout_ns) / 1000000));
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->why);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->curl_error);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_response_data);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, a);
-    if (c->post) {
+    if (c->is_post) {
         curl_easy_setopt(h, CURLOPT_POST, 1L);
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, c->body.n ? c->body.p : "");
     }
 }
 
-void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_response *a)
+void kap_influxdb_end_call(CURL *h, CURLcode code, struct kap_influxdb_response *a)
 {
     curl_off_t retry_after_s = 0;
     kap_http_note_result(h, code);
@@ -127,14 +128,14 @@ void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_response *a)
         curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &a->status);
         curl_easy_getinfo(h, CURLINFO_RETRY_AFTER, &retry_after_s);
         a->retry_after_s = retry_after_s;
-    } else if (!a->why[0]) {
-        snprintf(a->why, sizeof a->why, "%s", kap_blocked_problem(code, NULL));
+    } else if (!a->curl_error[0]) {
+        snprintf(a->curl_error, sizeof a->curl_error, "%s", kap_blocked_error_text(code, NULL));
     }
     curl_slist_free_all(a->headers);
     a->headers = NULL;
 }
 
-bool kap_influxdb_worth_repeating(long status)
+bool kap_influxdb_is_retryable(long status)
 {
     return status == 0 || status == 429 || status >= 500;
 }
@@ -142,29 +143,29 @@ bool kap_influxdb_worth_repeating(long status)
 void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct kap_influxdb_call *c,
                        struct kap_influxdb_response *a)
 {
-    const size_t first = atomic_load(&s->url);
+    const size_t first = atomic_load(&s->url_index);
     for (size_t i = 0; i < s->nurls; i++) {
         const size_t at = (first + i) % s->nurls;
-        kap_influxdb_begin(h, s, s->urls[at], c, a);
+        kap_influxdb_begin_call(h, s, s->urls[at], c, a);
         kap_influxdb_watch_connection(h);
         kap_http_allow_slow_reader(h, c->body.n);
-        kap_influxdb_end(h, kap_http_perform(h, c->cancel), a);
-        if (!kap_influxdb_worth_repeating(a->status)) {
-            atomic_store(&s->url, at);
+        kap_influxdb_end_call(h, kap_http_perform(h, c->cancel), a);
+        if (!kap_influxdb_is_retryable(a->status)) {
+            atomic_store(&s->url_index, at);
             return;
         }
     }
 }
 
-void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_str value)
+void kap_influxdb_add_parameter(struct kap_buf *path, const char *name, struct kap_str value)
 {
     const bool first = path->n && path->p[path->n - 1] == '?';
     kap_buf_addf(path, "%s%s=", first ? "" : "&", name);
     kap_url_escape_part(path, value);
 }
 
-enum kap_status kap_influxdb_refused(const struct kap_influxdb_response *a, struct kap_error *err)
+enum kap_status kap_influxdb_read_error(const struct kap_influxdb_response *a, struct kap_error *err)
 {
-    return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->why)
-                          : kap_result_refusal(a->status, kap_buf_str(&a->text), err);
+    return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->curl_error)
+                          : kap_result_read_error(a->status, kap_buf_str(&a->text), err);
 }

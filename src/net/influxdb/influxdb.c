@@ -14,13 +14,13 @@
 
 /* --- settings --- */
 
-static char *copy(struct kap_str s)
+static char *copy_str(struct kap_str s)
 {
     return kap_strndup(s.p ? s.p : "", s.n);
 }
 
 /* Scheme and host: like the reference's client, a path in the URL is not kept. */
-static char *base_of(struct kap_str url)
+static char *copy_base_url(struct kap_str url)
 {
     return kap_strndup(url.p, url.n - kap_url_split_at_slash(url).rest.n);
 }
@@ -29,22 +29,22 @@ static struct kap_influxdb_settings *settings_new(const struct kap_influxdb_clus
 {
     struct kap_influxdb_settings *s = KAP_NEW(struct kap_influxdb_settings);
     atomic_init(&s->refs, 1);
-    s->name = copy(o->name);
-    s->username = copy(o->username);
-    s->password = copy(o->password);
-    s->token = copy(o->token);
-    s->shared_secret = copy(o->shared_secret);
-    s->ssl_ca = copy(o->ssl_ca);
-    s->ssl_cert = copy(o->ssl_cert);
-    s->ssl_key = copy(o->ssl_key);
+    s->name = copy_str(o->name);
+    s->username = copy_str(o->username);
+    s->password = copy_str(o->password);
+    s->token = copy_str(o->token);
+    s->shared_secret = copy_str(o->shared_secret);
+    s->ssl_ca = copy_str(o->ssl_ca);
+    s->ssl_cert = copy_str(o->ssl_cert);
+    s->ssl_key = copy_str(o->ssl_key);
     s->urls = KAP_ARRAY(char *, o->nurls + 1);
     for (size_t i = 0; i < o->nurls; i++)
-        s->urls[s->nurls++] = base_of(o->urls[i]);
+        s->urls[s->nurls++] = copy_base_url(o->urls[i]);
     s->is_default = o->is_default;
     s->insecure_skip_verify = o->insecure_skip_verify;
     s->gzip = o->gzip;
     s->timeout_ns = KAP_MAX(o->timeout_ns, 0);
-    s->keeping = o->keeping;
+    s->queue_options = o->queue_options;
     return s;
 }
 
@@ -62,12 +62,13 @@ void kap_influxdb_settings_unref(struct kap_influxdb_settings *s)
     kap_free(s);
 }
 
-static bool same(const struct kap_influxdb_settings *a, const struct kap_influxdb_settings *b)
+static bool are_settings_equal(const struct kap_influxdb_settings *a, const struct kap_influxdb_settings *b)
 {
     bool equal = a->nurls == b->nurls && a->is_default == b->is_default && a->gzip == b->gzip &&
                  a->insecure_skip_verify == b->insecure_skip_verify && a->timeout_ns == b->timeout_ns &&
-                 a->keeping.on_disk == b->keeping.on_disk && a->keeping.max_bytes == b->keeping.max_bytes &&
-                 a->keeping.max_age_ns == b->keeping.max_age_ns && strcmp(a->username, b->username) == 0 &&
+                 a->queue_options.on_disk == b->queue_options.on_disk &&
+                 a->queue_options.max_bytes == b->queue_options.max_bytes &&
+                 a->queue_options.max_age_ns == b->queue_options.max_age_ns && strcmp(a->username, b->username) == 0 &&
                  strcmp(a->password, b->password) == 0 && strcmp(a->token, b->token) == 0 &&
                  strcmp(a->shared_secret, b->shared_secret) == 0 && strcmp(a->ssl_ca, b->ssl_ca) == 0 &&
                  strcmp(a->ssl_cert, b->ssl_cert) == 0 && strcmp(a->ssl_key, b->ssl_key) == 0;
@@ -80,14 +81,14 @@ static bool same(const struct kap_influxdb_settings *a, const struct kap_influxd
 
 static void set_settings(struct kap_influxdb_sender *s, struct kap_influxdb_settings *settings)
 {
-    kap_influxdb_settings_unref(s->last_settings);
-    s->last_settings = s->settings;
+    kap_influxdb_settings_unref(s->previous_settings);
+    s->previous_settings = s->settings;
     s->settings = settings;
-    s->changed = true;
+    s->has_new_settings = true;
     curl_multi_wakeup(s->multi);
 }
 
-static struct kap_influxdb_sender *find_name(const struct kap_influxdb *db, const char *name)
+static struct kap_influxdb_sender *find_sender_by_name(const struct kap_influxdb *db, const char *name)
 {
     for (size_t i = 0; i < db->n; i++)
         if (db->senders[i]->settings && strcmp(db->senders[i]->settings->name, name) == 0)
@@ -95,11 +96,11 @@ static struct kap_influxdb_sender *find_name(const struct kap_influxdb *db, cons
     return NULL;
 }
 
-static void add_cluster(struct kap_influxdb *db, const struct kap_influxdb_cluster *o)
+static void add_or_update_cluster(struct kap_influxdb *db, const struct kap_influxdb_cluster *o)
 {
     struct kap_influxdb_settings *settings = settings_new(o);
-    struct kap_influxdb_sender *s = find_name(db, settings->name);
-    if (s && same(s->settings, settings)) {
+    struct kap_influxdb_sender *s = find_sender_by_name(db, settings->name);
+    if (s && are_settings_equal(s->settings, settings)) {
         kap_influxdb_settings_unref(settings);
     } else if (s) {
         set_settings(s, settings);
@@ -111,7 +112,7 @@ static void add_cluster(struct kap_influxdb *db, const struct kap_influxdb_clust
     }
 }
 
-static bool wanted(const struct kap_influxdb_cluster *clusters, size_t n, const char *name)
+static bool is_configured(const struct kap_influxdb_cluster *clusters, size_t n, const char *name)
 {
     for (size_t i = 0; i < n; i++)
         if (kap_str_is(clusters[i].name, name))
@@ -120,13 +121,13 @@ static bool wanted(const struct kap_influxdb_cluster *clusters, size_t n, const 
 }
 
 /* The control loop applies configurations, and must not wait for a thread to end. */
-static bool is_gone(struct kap_influxdb_sender *s)
+static bool can_free_sender(struct kap_influxdb_sender *s)
 {
-    if (s->ended && s->started && pthread_tryjoin_np(s->thread, NULL) == 0) {
-        s->started = false;
+    if (s->has_ended && s->has_started && pthread_tryjoin_np(s->thread, NULL) == 0) {
+        s->has_started = false;
         return true;
     }
-    return !s->settings && !s->started;
+    return !s->settings && !s->has_started;
 }
 
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n)
@@ -134,12 +135,12 @@ void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_c
     struct kap_influxdb_sender *ended = NULL; /* one at a time: there are few */
     kap_lock(&db->lock);
     for (size_t i = 0; i < db->n; i++)
-        if (db->senders[i]->settings && !wanted(clusters, n, db->senders[i]->settings->name))
+        if (db->senders[i]->settings && !is_configured(clusters, n, db->senders[i]->settings->name))
             set_settings(db->senders[i], NULL);
     for (size_t i = 0; i < n; i++)
-        add_cluster(db, &clusters[i]);
+        add_or_update_cluster(db, &clusters[i]);
     for (size_t i = 0; i < db->n && !ended; i++) {
-        if (is_gone(db->senders[i])) {
+        if (can_free_sender(db->senders[i])) {
             ended = db->senders[i];
             db->senders[i] = db->senders[--db->n];
         }
@@ -153,14 +154,14 @@ struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *cluster
 {
     struct kap_influxdb *db = KAP_NEW(struct kap_influxdb);
     kap_mutex_init(&db->lock, "influxdb");
-    kap_mutex_init(&db->room_lock, "influxdb:room");
+    kap_mutex_init(&db->capacity_lock, "influxdb:room");
     db->clock = kap_steady_open(NULL, &kap_clock_system);
     kap_influxdb_configure(db, clusters, n);
     return db;
 }
 
-enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
-                                  struct kap_error *err)
+enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
+                                            struct kap_error *err)
 {
     if (kap_is_shadow())
         return KAP_OK; /* the folder may be a copy of that of another server, which writes the points */
@@ -181,8 +182,8 @@ enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint
     db->lock_fd = fd;
     db->min_free_bytes = min_free_bytes;
     db->clock = kap_steady_open(dir, &kap_clock_system);
-    (void)kap_steady_keep(&db->clock, dir);
-    atomic_store(&db->clock_kept_ns, kap_clock_mono(&kap_clock_system));
+    (void)kap_steady_save(&db->clock, dir);
+    atomic_store(&db->clock_saved_ns, kap_clock_mono(&kap_clock_system));
     for (size_t i = 0; i < db->n; i++)
         kap_influxdb_sender_start(db->senders[i]);
     kap_unlock(&db->lock);
@@ -191,17 +192,17 @@ enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint
 
 void kap_influxdb_cancel(struct kap_influxdb *db)
 {
-    atomic_store(&db->cancelled, true);
+    atomic_store(&db->is_cancelled, true);
 }
 
 bool kap_influxdb_stop(struct kap_influxdb *db)
 {
     bool has_ended = true;
     kap_lock(&db->lock);
-    db->stopping = true;
+    db->is_stopping = true;
     for (size_t i = 0; i < db->n; i++) {
         curl_multi_wakeup(db->senders[i]->multi);
-        has_ended = has_ended && (db->senders[i]->ended || !db->senders[i]->started);
+        has_ended = has_ended && (db->senders[i]->has_ended || !db->senders[i]->has_started);
     }
     kap_unlock(&db->lock);
     return has_ended;
@@ -217,17 +218,18 @@ void kap_influxdb_free(struct kap_influxdb *db)
     while (db->nhandles)
         curl_easy_cleanup(db->handles[--db->nhandles]);
     if (db->dir) {
-        (void)kap_steady_keep(&db->clock, db->dir);
+        (void)kap_steady_save(&db->clock, db->dir);
         close(db->lock_fd);
     }
     kap_free(db->dir);
     kap_mutex_destroy(&db->lock);
-    kap_mutex_destroy(&db->room_lock);
+    kap_mutex_destroy(&db->capacity_lock);
     kap_free(db->senders);
     kap_free(db);
 }
 
-struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct kap_str name, struct kap_error *err)
+struct kap_influxdb_settings *kap_influxdb_find_settings(struct kap_influxdb *db, struct kap_str name,
+                                                         struct kap_error *err)
 {
     struct kap_influxdb_settings *found = NULL;
     kap_lock(&db->lock);
@@ -248,10 +250,10 @@ struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct 
     return NULL;
 }
 
-bool kap_influxdb_name(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
+bool kap_influxdb_resolve_name(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
 {
     struct kap_error err;
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, &err);
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, &err);
     if (s)
         kap_buf_adds(ret, s->name);
     kap_influxdb_settings_unref(s);
@@ -259,9 +261,9 @@ bool kap_influxdb_name(struct kap_influxdb *db, struct kap_str cluster, struct k
 }
 
 /* A token of InfluxDB 2 selects the organization. Only its hash is shown. */
-void kap_influxdb_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
+void kap_influxdb_add_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
 {
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
     if (!s)
         return;
     for (size_t i = 0; i < s->nurls; i++) {
@@ -272,9 +274,9 @@ void kap_influxdb_identity(struct kap_influxdb *db, struct kap_str cluster, stru
     kap_influxdb_settings_unref(s);
 }
 
-enum kap_status kap_influxdb_check(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
+enum kap_status kap_influxdb_check_configured(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
 {
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, err);
     kap_influxdb_settings_unref(s);
     return s ? KAP_OK : KAP_ENOTFOUND;
 }
@@ -325,45 +327,45 @@ static bool is_plain_identifier(struct kap_str s)
 }
 
 /* One call; its answer is checked and kept. `ret_status` (may be NULL): the HTTP status; 0: there was no answer. */
-static enum kap_status call(struct kap_influxdb *db, struct kap_str cluster, const char *path, bool post,
-                            long *ret_status, struct kap_buf *ret, struct kap_error *err)
+static enum kap_status call_cluster(struct kap_influxdb *db, struct kap_str cluster, const char *path, bool post,
+                                    long *ret_status, struct kap_buf *ret, struct kap_error *err)
 {
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, err);
     if (!s)
         return KAP_ENOTFOUND;
     CURL *h = kap_influxdb_take_handle(db);
     struct kap_influxdb_response a = { 0 };
     enum kap_status st = h ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     if (h)
-        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = path, .post = post, .cancel = &db->cancelled },
-                          &a);
+        kap_influxdb_call(
+            h, s, &(struct kap_influxdb_call){ .path = path, .is_post = post, .cancel = &db->is_cancelled }, &a);
     if (h && a.status / 100 != 2)
-        st = kap_influxdb_refused(&a, err);
+        st = kap_influxdb_read_error(&a, err);
     if (st == KAP_OK && ret)
         kap_buf_add(ret, kap_buf_str(&a.text));
     if (ret_status)
         *ret_status = a.status;
     kap_influxdb_response_done(&a);
-    kap_influxdb_give_handle(db, h);
+    kap_influxdb_release_handle(db, h);
     kap_influxdb_settings_unref(s);
     return st;
 }
 
-enum kap_status kap_influxdb_command(struct kap_influxdb *db, struct kap_str cluster, struct kap_str statement,
-                                     struct kap_buf *ret, struct kap_error *err)
+enum kap_status kap_influxdb_run_statement(struct kap_influxdb *db, struct kap_str cluster, struct kap_str statement,
+                                           struct kap_buf *ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_adds(&path, "query?");
-    kap_influxdb_parameter(&path, "q", statement);
-    KAP_TRY(call(db, cluster, path.p, true, NULL, &text, err));
+    kap_influxdb_add_parameter(&path, "q", statement);
+    KAP_TRY(call_cluster(db, cluster, path.p, true, NULL, &text, err));
     KAP_TRY(kap_result_check(kap_buf_str(&text), err));
     if (ret)
         kap_buf_add(ret, kap_buf_str(&text));
     return KAP_OK;
 }
 
-void kap_influxdb_database_text(struct kap_buf *b, struct kap_str database, struct kap_str rp)
+void kap_influxdb_add_create_database(struct kap_buf *b, struct kap_str database, struct kap_str rp)
 {
     kap_buf_adds(b, "CREATE DATABASE ");
     kap_influxdb_quote(b, database);
@@ -376,7 +378,7 @@ void kap_influxdb_database_text(struct kap_buf *b, struct kap_str database, stru
     }
 }
 
-void kap_influxdb_policy_text(struct kap_buf *b, struct kap_str database, struct kap_str rp)
+void kap_influxdb_add_create_policy(struct kap_buf *b, struct kap_str database, struct kap_str rp)
 {
     kap_buf_adds(b, "CREATE RETENTION POLICY ");
     kap_influxdb_quote(b, rp);
@@ -386,38 +388,38 @@ void kap_influxdb_policy_text(struct kap_buf *b, struct kap_str database, struct
 }
 
 /* A version without CREATE DATABASE (3) creates a database with the first write. */
-static bool makes_databases_itself(struct kap_influxdb *db, struct kap_str cluster)
+static bool creates_databases_itself(struct kap_influxdb *db, struct kap_str cluster)
 {
     bool found = false;
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
     CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
     struct kap_influxdb_response a = { 0 };
     if (h) {
         struct curl_header *version;
-        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = "ping", .cancel = &db->cancelled }, &a);
+        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = "ping", .cancel = &db->is_cancelled }, &a);
         found = a.status && curl_easy_header(h, "X-Influxdb-Version", 0, CURLH_HEADER, -1, &version) == CURLHE_OK &&
                 strtol(version->value + (version->value[0] == 'v'), NULL, 10) >= 3;
     }
     kap_influxdb_response_done(&a);
-    kap_influxdb_give_handle(db, h);
+    kap_influxdb_release_handle(db, h);
     kap_influxdb_settings_unref(s);
     return found;
 }
 
-enum kap_status kap_influxdb_create(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,
-                                    struct kap_str rp, struct kap_error *err)
+enum kap_status kap_influxdb_create_database(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,
+                                             struct kap_str rp, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf query = { 0 };
-    kap_influxdb_database_text(&query, database, rp);
-    const enum kap_status st = kap_influxdb_command(db, cluster, kap_buf_str(&query), NULL, err);
-    return st == KAP_OK || st == KAP_ENOTFOUND || !makes_databases_itself(db, cluster) ? st : KAP_OK;
+    kap_influxdb_add_create_database(&query, database, rp);
+    const enum kap_status st = kap_influxdb_run_statement(db, cluster, kap_buf_str(&query), NULL, err);
+    return st == KAP_OK || st == KAP_ENOTFOUND || !creates_databases_itself(db, cluster) ? st : KAP_OK;
 }
 
 enum kap_status kap_influxdb_ping(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
 {
     long status = 0;
-    KAP_TRY(call(db, cluster, "ping", false, NULL, NULL, err));
+    KAP_TRY(call_cluster(db, cluster, "ping", false, NULL, NULL, err));
     /* /ping needs no login; a query that every user may send shows whether the login is valid */
-    const enum kap_status st = call(db, cluster, "query?q=SHOW%20DATABASES", true, &status, NULL, err);
+    const enum kap_status st = call_cluster(db, cluster, "query?q=SHOW%20DATABASES", true, &status, NULL, err);
     return status == 401 || status == 403 ? st : KAP_OK;
 }

@@ -26,7 +26,7 @@ struct kap_influxdb_query {
     bool keep_types;            /* integers stay integers; else all numbers are floats, as live batch tasks get them */
     bool has_schema;            /* the caller corrects types, so what any JSON writes as an integer stays one */
     const _Atomic bool *cancel; /* ends the query when it becomes true; NULL: nothing does */
-    struct kap_buf *copy;       /* gets the text of the answer, without keep_types; may be NULL */
+    struct kap_buf *response_copy; /* gets the text of the answer, without keep_types; may be NULL */
     /* Of a scheduled query; else 0. Without a `timeout` a query fails after a minute of silence, or after this time if it is longer.
      * A scheduled one also fails when it has taken five times as long in all. */
     int64_t interval_ns;
@@ -49,7 +49,7 @@ struct kap_influxdb_flux {
     struct kap_str org, org_id; /* "": not sent */
     int64_t now_ns;             /* what the query calls now() */
     const _Atomic bool *cancel;
-    struct kap_buf *copy;
+    struct kap_buf *response_copy;
     int64_t interval_ns;
     bool *is_unavailable;
 };
@@ -69,8 +69,8 @@ bool kap_result_lacks_keys(const struct kap_result *r);
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err);
 enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err);
 /* An answer that is there as a whole: does it hold an error? */
-enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err);
+enum kap_status kap_result_check(struct kap_str response, struct kap_error *err);
 /* The error of an answer with a status other than 200: its own text, from JSON, MessagePack or plain text; else "invalid response: code 502". */
-enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err);
+enum kap_status kap_result_read_error(long status, struct kap_str body, struct kap_error *err);
 
 #endif

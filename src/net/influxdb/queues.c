@@ -13,10 +13,11 @@
 #include <unistd.h>
 
 /* Runs fn on the thread of an InfluxDB. Configurations change rarely: a sender that goes meanwhile has nothing to say. */
-static enum kap_status order(struct kap_influxdb *db, struct kap_str cluster,
-                             void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx, struct kap_error *err)
+static enum kap_status run_on_sender(struct kap_influxdb *db, struct kap_str cluster,
+                                     void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx,
+                                     struct kap_error *err)
 {
-    struct kap_influxdb_settings *c = kap_influxdb_find(db, cluster, err);
+    struct kap_influxdb_settings *c = kap_influxdb_find_settings(db, cluster, err);
     if (!c)
         return KAP_ENOTFOUND;
     struct kap_influxdb_sender *s = NULL;
@@ -27,11 +28,11 @@ static enum kap_status order(struct kap_influxdb *db, struct kap_str cluster,
     kap_unlock(&db->lock);
     kap_influxdb_settings_unref(c);
     if (s)
-        (void)kap_influxdb_sender_order(s, fn, ctx);
+        (void)kap_influxdb_sender_run_job(s, fn, ctx);
     return KAP_OK;
 }
 
-static void order_all(struct kap_influxdb *db, void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx)
+static void run_on_all_senders(struct kap_influxdb *db, void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     kap_lock(&db->lock);
@@ -43,10 +44,10 @@ static void order_all(struct kap_influxdb *db, void (*fn)(struct kap_influxdb_se
     kap_unlock(&db->lock);
     for (size_t i = 0; i < n; i++)
         if (names[i].n)
-            (void)order(db, names[i], fn, ctx, NULL);
+            (void)run_on_sender(db, names[i], fn, ctx, NULL);
 }
 
-static bool is_chosen(const struct kap_influxdb_choice *c, const struct kap_write_place *p)
+static bool is_selected(const struct kap_influxdb_queue_filter *c, const struct kap_write_target *p)
 {
     return (!c->db.p || kap_str_eq(c->db, kap_sym_str(p->db))) && (!c->rp.p || kap_str_eq(c->rp, kap_sym_str(p->rp)));
 }
@@ -62,8 +63,8 @@ struct listing {
 static void list_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
     struct listing *l = ctx;
-    for (size_t i = 0; i < s->nplaces; i++) {
-        const struct kap_write_place *p = s->places[i];
+    for (size_t i = 0; i < s->ntargets; i++) {
+        const struct kap_write_target *p = s->targets[i];
         struct kap_write_queue_stats st;
         kap_write_queue_stats(p->queue, &st);
         KAP_GROW(l->v, l->cap, l->n + 1);
@@ -71,24 +72,25 @@ static void list_on_thread(struct kap_influxdb_sender *s, void *ctx)
                                                     .db = kap_sym_str(p->db),
                                                     .rp = kap_sym_str(p->rp),
                                                     .points = st.points,
-                                                    .came_ns = st.came_ns ? kap_steady_wall(&s->db->clock, st.came_ns)
-                                                                          : 0,
-                                                    .memory_bytes = st.memory,
-                                                    .disk_bytes = st.disk,
+                                                    .oldest_ns = st.oldest_ns
+                                                                     ? kap_steady_wall(&s->db->clock, st.oldest_ns)
+                                                                     : 0,
+                                                    .memory_bytes = st.memory_bytes,
+                                                    .disk_bytes = st.disk_bytes,
                                                     .written = st.written,
                                                     .refused = st.refused,
                                                     .dropped = st.dropped,
-                                                    .aside = st.aside,
-                                                    .damaged_bytes = st.damaged,
-                                                    .behind = st.behind,
-                                                    .waits = st.waits,
-                                                    .paused = st.paused,
+                                                    .rejected_on_disk = st.rejected_on_disk,
+                                                    .damaged_bytes = st.damaged_bytes,
+                                                    .is_lagging = st.is_lagging,
+                                                    .needs_operator = st.needs_operator,
+                                                    .is_paused = st.is_paused,
                                                     .status = st.status,
                                                     .error = kap_arena_str(l->arena, kap_str(st.error)) };
     }
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_queues(const void *a, const void *b)
 {
     const struct kap_influxdb_queue *x = a, *y = b;
     int cmp = kap_str_cmp(x->cluster, y->cluster);
@@ -97,37 +99,38 @@ static int by_name(const void *a, const void *b)
     return cmp ? cmp : kap_str_cmp(x->rp, y->rp);
 }
 
-void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const struct kap_influxdb_queue *q), void *ctx)
+void kap_influxdb_each_queue(struct kap_influxdb *db, void (*fn)(void *ctx, const struct kap_influxdb_queue *q),
+                             void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct listing l = { .arena = arena };
-    order_all(db, list_on_thread, &l);
+    run_on_all_senders(db, list_on_thread, &l);
     if (l.n)
-        qsort(l.v, l.n, sizeof *l.v, by_name);
+        qsort(l.v, l.n, sizeof *l.v, compare_queues);
     for (size_t i = 0; i < l.n; i++)
         fn(ctx, &l.v[i]);
     kap_free(l.v);
 }
 
-bool kap_influxdb_is_reached(struct kap_influxdb *db, struct kap_str cluster, int64_t timeout_ns)
+bool kap_influxdb_is_reachable(struct kap_influxdb *db, struct kap_str cluster, int64_t timeout_ns)
 {
-    const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->cancelled, .timeout_ns = timeout_ns };
-    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->is_cancelled, .timeout_ns = timeout_ns };
+    struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
     CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
     struct kap_influxdb_response a = { 0 };
     if (h)
         kap_influxdb_call(h, s, &ping, &a);
     const bool is_reached = a.status != 0;
     kap_influxdb_response_done(&a);
-    kap_influxdb_give_handle(db, h);
+    kap_influxdb_release_handle(db, h);
     kap_influxdb_settings_unref(s);
     return is_reached;
 }
 
 /* --- doing --- */
 
-struct doing {
-    const struct kap_influxdb_choice *choice;
+struct command {
+    const struct kap_influxdb_queue_filter *filter;
     bool refused, paused;
     int64_t before_ns, points;
     enum kap_status status;
@@ -136,24 +139,24 @@ struct doing {
 
 static void retry_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
-    struct doing *d = ctx;
-    for (size_t i = 0; i < s->nplaces; i++)
-        if (is_chosen(d->choice, s->places[i]))
-            d->points += kap_write_queue_retry(s->places[i]->queue);
+    struct command *d = ctx;
+    for (size_t i = 0; i < s->ntargets; i++)
+        if (is_selected(d->filter, s->targets[i]))
+            d->points += kap_write_queue_retry_rejected(s->targets[i]->queue);
 }
 
-enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_influxdb_choice *c, int64_t *ret_points,
-                                   struct kap_error *err)
+enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c,
+                                   int64_t *ret_points, struct kap_error *err)
 {
-    struct doing d = { .choice = c };
-    KAP_TRY(order(db, c->cluster, retry_on_thread, &d, err));
+    struct command d = { .filter = c };
+    KAP_TRY(run_on_sender(db, c->cluster, retry_on_thread, &d, err));
     *ret_points = d.points;
     return KAP_OK;
 }
 
 static void pause_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
-    struct doing *d = ctx;
+    struct command *d = ctx;
     if (s->db->dir) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s.paused", s->db->dir, s->cluster);
         const int fd = d->paused ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
@@ -162,28 +165,28 @@ static void pause_on_thread(struct kap_influxdb_sender *s, void *ctx)
         if (fd >= 0)
             close(fd);
     }
-    s->paused = d->paused;
-    for (size_t i = 0; i < s->nplaces; i++)
-        kap_write_queue_pause(s->places[i]->queue, d->paused);
+    s->is_paused = d->paused;
+    for (size_t i = 0; i < s->ntargets; i++)
+        kap_write_queue_pause(s->targets[i]->queue, d->paused);
 }
 
 enum kap_status kap_influxdb_pause(struct kap_influxdb *db, struct kap_str cluster, bool paused, struct kap_error *err)
 {
-    struct doing d = { .paused = paused, .err = err };
-    KAP_TRY(order(db, cluster, pause_on_thread, &d, err));
+    struct command d = { .paused = paused, .err = err };
+    KAP_TRY(run_on_sender(db, cluster, pause_on_thread, &d, err));
     return d.status;
 }
 
 static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
-    struct doing *d = ctx;
-    for (size_t i = 0; i < s->nplaces; i++) {
-        struct kap_write_queue *q = s->places[i]->queue;
+    struct command *d = ctx;
+    for (size_t i = 0; i < s->ntargets; i++) {
+        struct kap_write_queue *q = s->targets[i]->queue;
         struct kap_write_queue_stats before, after;
-        if (!is_chosen(d->choice, s->places[i]))
+        if (!is_selected(d->filter, s->targets[i]))
             continue;
         if (d->refused) {
-            d->points += kap_write_queue_forget(q);
+            d->points += kap_write_queue_drop_rejected(q);
             continue;
         }
         kap_write_queue_stats(q, &before);
@@ -198,11 +201,11 @@ static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
     }
 }
 
-enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_influxdb_choice *c, bool refused,
+enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c, bool refused,
                                   int64_t before_ns, int64_t *ret_points, struct kap_error *err)
 {
-    struct doing d = { .choice = c, .refused = refused, .before_ns = before_ns };
-    KAP_TRY(order(db, c->cluster, drop_on_thread, &d, err));
+    struct command d = { .filter = c, .refused = refused, .before_ns = before_ns };
+    KAP_TRY(run_on_sender(db, c->cluster, drop_on_thread, &d, err));
     *ret_points = d.points;
     return KAP_OK;
 }
@@ -211,33 +214,33 @@ enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_infl
 
 static void store_on_thread(struct kap_influxdb_sender *s, void *unused)
 {
-    for (size_t i = 0; i < s->nplaces && !s->full; i++)
-        (void)kap_write_queue_flush(s->places[i]->queue);
+    for (size_t i = 0; i < s->ntargets && !s->is_disk_full; i++)
+        (void)kap_write_queue_flush(s->targets[i]->queue);
 }
 
-void kap_influxdb_store(struct kap_influxdb *db)
+void kap_influxdb_store_queues(struct kap_influxdb *db)
 {
-    order_all(db, store_on_thread, NULL);
+    run_on_all_senders(db, store_on_thread, NULL);
 }
 
 /* --- export --- */
 
 struct kap_influxdb_export {
-    struct kap_influxdb_choice choice;
+    struct kap_influxdb_queue_filter filter;
     bool refused;
     char **dirs;
-    size_t n, cap, at;
-    struct kap_spool *spool; /* of the folder before `at`; NULL: none is open */
-    struct kap_seglog_place place;
+    size_t n, cap, next_dir;
+    struct kap_spool *spool; /* of the folder before `next_dir`; NULL: none is open */
+    struct kap_seglog_position position;
     struct kap_buf text, lines;
-    size_t given; /* of the lines */
+    size_t read_bytes; /* of the lines */
 };
 
 static void export_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
     struct kap_influxdb_export *x = ctx;
-    for (size_t i = 0; i < s->nplaces; i++) {
-        const char *dir = is_chosen(&x->choice, s->places[i]) ? kap_write_queue_flush(s->places[i]->queue) : NULL;
+    for (size_t i = 0; i < s->ntargets; i++) {
+        const char *dir = is_selected(&x->filter, s->targets[i]) ? kap_write_queue_flush(s->targets[i]->queue) : NULL;
         if (!dir)
             continue;
         KAP_GROW(x->dirs, x->cap, x->n + 1);
@@ -245,13 +248,13 @@ static void export_on_thread(struct kap_influxdb_sender *s, void *ctx)
     }
 }
 
-enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct kap_influxdb_choice *c, bool refused,
-                                        struct kap_influxdb_export **ret, struct kap_error *err)
+enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c,
+                                        bool refused, struct kap_influxdb_export **ret, struct kap_error *err)
 {
     struct kap_influxdb_export *x = KAP_NEW(struct kap_influxdb_export);
-    x->choice = *c;
+    x->filter = *c;
     x->refused = refused;
-    const enum kap_status st = order(db, c->cluster, export_on_thread, x, err);
+    const enum kap_status st = run_on_sender(db, c->cluster, export_on_thread, x, err);
     if (st == KAP_OK)
         *ret = x;
     else
@@ -260,47 +263,47 @@ enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct ka
 }
 
 /* As `influx -import` reads it. */
-static bool next_folder(struct kap_influxdb_export *x)
+static bool open_next_folder(struct kap_influxdb_export *x)
 {
     kap_spool_close(x->spool);
     x->spool = NULL;
-    while (!x->spool && x->at < x->n)
-        if (kap_spool_look(x->dirs[x->at++], &x->spool, NULL) != KAP_OK)
+    while (!x->spool && x->next_dir < x->n)
+        if (kap_spool_open_read_only(x->dirs[x->next_dir++], &x->spool, NULL) != KAP_OK)
             x->spool = NULL;
     if (!x->spool)
         return false;
     const struct kap_spool_names names = kap_spool_names(x->spool);
-    x->place = kap_spool_head(x->spool);
+    x->position = kap_spool_head(x->spool);
     kap_buf_addf(&x->lines, "# DML\n# CONTEXT-DATABASE: %.*s\n# CONTEXT-RETENTION-POLICY: %.*s\n",
                  KAP_STR_ARG(names.db), KAP_STR_ARG(names.rp));
     return true;
 }
 
-static bool next_lines(struct kap_influxdb_export *x)
+static bool load_next_lines(struct kap_influxdb_export *x)
 {
     struct kap_spool_record r;
     kap_buf_reset(&x->lines);
-    x->given = 0;
-    if (!x->spool || !kap_spool_read(x->spool, &x->place, kap_spool_tail(x->spool), &x->text, &r))
-        return next_folder(x);
+    x->read_bytes = 0;
+    if (!x->spool || !kap_spool_read(x->spool, &x->position, kap_spool_tail(x->spool), &x->text, &r))
+        return open_next_folder(x);
     if (r.note.n) {
         const char *end = memchr(r.note.p, '\n', r.note.n);
         kap_buf_addf(&x->lines, "# %.*s\n", end ? (int)(end - r.note.p) : (int)r.note.n, r.note.p);
     }
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
-    (void)kap_gunzip(r.packed, r.raw_bytes, &stored);
+    (void)kap_gunzip(r.gzipped, r.raw_bytes, &stored);
     kap_add_lines_in_ns(&x->lines, kap_buf_str(&stored), r.precision); /* A file has one precision. */
     return true;
 }
 
 size_t kap_influxdb_export_read(struct kap_influxdb_export *x, char *to, size_t n)
 {
-    while (x->given == x->lines.n)
-        if (!next_lines(x))
+    while (x->read_bytes == x->lines.n)
+        if (!load_next_lines(x))
             return 0;
-    n = KAP_MIN(n, x->lines.n - x->given);
-    memcpy(to, x->lines.p + x->given, n);
-    x->given += n;
+    n = KAP_MIN(n, x->lines.n - x->read_bytes);
+    memcpy(to, x->lines.p + x->read_bytes, n);
+    x->read_bytes += n;
     return n;
 }
 

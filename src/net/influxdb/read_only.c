@@ -16,10 +16,10 @@ enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_err
 {
     struct kap_influxql *q;
     struct kap_str rest = text, first, second;
-    if (kap_influxql_next(&rest, &first) && is_show(first) && !kap_influxql_next(&rest, &second))
+    if (kap_influxql_next_statement(&rest, &first) && is_show(first) && !kap_influxql_next_statement(&rest, &second))
         return KAP_OK;
     KAP_TRY(kap_influxql_parse(text, &q, err));
-    const bool writes = kap_influxql_writes(q);
+    const bool writes = kap_influxql_has_into(q);
     kap_influxql_free(q);
     return writes ? kap_fail(err, KAP_ESTATE, "the query writes its result (INTO)") : KAP_OK;
 }
@@ -27,7 +27,7 @@ enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_err
 /* --- Flux --- */
 
 /* Folders with a slash at the end. https://docs.influxdata.com/flux/v0/stdlib/ */
-static const char *const reading_packages[] = {
+static const char *const allowed_packages[] = {
     "array",
     "bitwise",
     "contrib/anaisdg/statsmodels",
@@ -138,7 +138,7 @@ static enum kap_status check_import(struct scanner *s)
     if (!is_at(s, '"'))
         return kap_fail(s->err, KAP_ESTATE, "the query has an import that cannot be checked");
     const struct kap_str package = take_quoted(s);
-    if (!is_one_of(package, reading_packages, KAP_COUNT(reading_packages)) || s->nmixed == IMPORTS_MAX)
+    if (!is_one_of(package, allowed_packages, KAP_COUNT(allowed_packages)) || s->nmixed == IMPORTS_MAX)
         return kap_fail(s->err, KAP_ESTATE, "the query may send data with the package \"%.*s\"", KAP_STR_ARG(package));
     const char *slash = memrchr(package.p, '/', package.n);
     if (name.n == 0)
@@ -148,7 +148,7 @@ static enum kap_status check_import(struct scanner *s)
     return KAP_OK;
 }
 
-static enum kap_status writes_with(const struct scanner *s, struct kap_str function)
+static enum kap_status fail_as_writing(const struct scanner *s, struct kap_str function)
 {
     return kap_fail(s->err, KAP_ESTATE, "the query writes data with %.*s()", KAP_STR_ARG(function));
 }
@@ -161,7 +161,7 @@ static enum kap_status check_member(struct scanner *s, struct kap_str package)
     s->p++;
     skip_blank(s);
     const struct kap_str member = take_word(s);
-    return is_one_of(member, writing_functions, KAP_COUNT(writing_functions)) ? writes_with(s, member) : KAP_OK;
+    return is_one_of(member, writing_functions, KAP_COUNT(writing_functions)) ? fail_as_writing(s, member) : KAP_OK;
 }
 
 /* Functions are values in Flux, so each mention counts. Only a column (r.to) and a key (to: 1) are something else. A name
@@ -176,7 +176,7 @@ static enum kap_status check_word(struct scanner *s, struct kap_str word, bool i
     for (size_t i = 0; i < KAP_COUNT(writing_functions); i++) {
         const struct kap_str name = kap_str(writing_functions[i]);
         if (is_number ? kap_str_has_suffix(word, name) : kap_str_eq(word, name))
-            return writes_with(s, name);
+            return fail_as_writing(s, name);
     }
     for (size_t i = 0; i < s->nmixed; i++)
         if (is_number ? kap_str_has_suffix(word, s->mixed[i]) : kap_str_eq(word, s->mixed[i]))
@@ -202,7 +202,7 @@ static enum kap_status check_string(struct scanner *s, int depth)
 /* Up to the end of the text, or, within a string, to the brace that ends the code. */
 static enum kap_status check_code(struct scanner *s, int depth)
 {
-    char before = ' '; /* the latest character that is not blank; 'a' stands for any operand */
+    char previous = ' '; /* the latest character that is not blank; 'a' stands for any operand */
     size_t braces = 0;
     if (depth > DEPTH_MAX)
         return kap_fail(s->err, KAP_ESTATE, "the query has more than %d strings within each other", DEPTH_MAX);
@@ -210,22 +210,22 @@ static enum kap_status check_code(struct scanner *s, int depth)
         const struct kap_str word = take_word(s);
         if (kap_str_is(word, "import")) {
             KAP_TRY(check_import(s));
-            before = ' ';
+            previous = ' ';
         } else if (word.n) {
-            KAP_TRY(check_word(s, word, before == '.'));
-            before = is_one_of(word, keywords, KAP_COUNT(keywords)) ? ' ' : 'a';
+            KAP_TRY(check_word(s, word, previous == '.'));
+            previous = is_one_of(word, keywords, KAP_COUNT(keywords)) ? ' ' : 'a';
         } else if (*s->p == '"') {
             KAP_TRY(check_string(s, depth));
-            before = 'a';
-        } else if (*s->p == '/' && !strchr("a)]}", before) && (unsigned char)before < 0x80) {
+            previous = 'a';
+        } else if (*s->p == '/' && !strchr("a)]}", previous) && (unsigned char)previous < 0x80) {
             (void)take_quoted(s);
-            before = 'a';
+            previous = 'a';
         } else {
-            before = *s->p++;
-            if (before == '}' && braces == 0 && depth > 0)
+            previous = *s->p++;
+            if (previous == '}' && braces == 0 && depth > 0)
                 return KAP_OK;
-            braces += before == '{';
-            braces -= before == '}' && braces > 0;
+            braces += previous == '{';
+            braces -= previous == '}' && braces > 0;
         }
     }
     return KAP_OK;

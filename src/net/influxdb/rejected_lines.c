@@ -10,7 +10,8 @@ static const char *find_text(struct kap_str text, struct kap_str part)
 
 /* --- InfluxDB 2 quotes all lines that it cannot parse, in their order --- */
 
-static void blame_quoted(struct kap_str lines, struct kap_str message, struct kap_buf *blamed, struct kap_buf *others)
+static void reject_quoted_lines(struct kap_str lines, struct kap_str message, struct kap_buf *rejected,
+                                struct kap_buf *others)
 {
     const struct kap_str opening = KAP_STR("unable to parse '");
     const char *at = find_text(message, opening), *end = message.p + message.n;
@@ -18,7 +19,7 @@ static void blame_quoted(struct kap_str lines, struct kap_str message, struct ka
         const struct kap_str line = kap_take_line(&lines), text = kap_str_trim(line);
         const struct kap_str quote = kap_strn(at + opening.n, (size_t)(end - at) - opening.n);
         const bool is_quoted = quote.n > text.n && kap_str_has_prefix(quote, text) && quote.p[text.n] == '\'';
-        kap_buf_add(is_quoted ? blamed : others, line);
+        kap_buf_add(is_quoted ? rejected : others, line);
         if (is_quoted)
             at = find_text(kap_strn(quote.p + text.n, quote.n - text.n), opening);
     }
@@ -68,26 +69,27 @@ static struct kap_str read_schema(struct kap_str line, struct kap_buf *out)
 }
 
 /* If the schema of the line is the cause, later lines with that schema are blamed too. Each would cost a request. */
-static void blame_numbered(struct kap_str lines, const json_t *error, struct kap_buf *blamed, struct kap_buf *others)
+static void reject_numbered_line(struct kap_str lines, const json_t *error, struct kap_buf *rejected,
+                                 struct kap_buf *others)
 {
-    KAP_AUTO_BUF struct kap_buf refused = { 0 }, schema = { 0 };
+    KAP_AUTO_BUF struct kap_buf bad_schema = { 0 }, schema = { 0 };
     const struct kap_str why = kap_json_get_str(error, "error_message");
-    const bool is_of_schema = find_text(why, KAP_STR("invalid column type for column '")) ||
-                              find_text(why, KAP_STR("would exceed number of"));
-    const json_int_t wanted = kap_json_get_int(error, "line_number");
+    const bool is_schema_error = find_text(why, KAP_STR("invalid column type for column '")) ||
+                                 find_text(why, KAP_STR("would exceed number of"));
+    const json_int_t bad_number = kap_json_get_int(error, "line_number");
     for (json_int_t number = 0; lines.n;) {
         const struct kap_str line = kap_take_line(&lines);
-        const bool is_named = line.p[0] != '#' && ++number == wanted; /* Comments are not counted. */
-        const bool is_alike = refused.n && kap_str_eq(read_schema(line, &schema), kap_buf_str(&refused));
-        kap_buf_add(is_named || is_alike ? blamed : others, line);
-        if (is_named && is_of_schema)
-            (void)read_schema(line, &refused);
+        const bool is_named = line.p[0] != '#' && ++number == bad_number; /* Comments are not counted. */
+        const bool has_bad_schema = bad_schema.n && kap_str_eq(read_schema(line, &schema), kap_buf_str(&bad_schema));
+        kap_buf_add(is_named || has_bad_schema ? rejected : others, line);
+        if (is_named && is_schema_error)
+            (void)read_schema(line, &bad_schema);
     }
 }
 
 /* --- InfluxDB 3 names no line if the request is not UTF-8 --- */
 
-static void blame_encoding(struct kap_str lines, struct kap_buf *blamed, struct kap_buf *others)
+static void reject_invalid_utf8(struct kap_str lines, struct kap_buf *rejected, struct kap_buf *others)
 {
     while (lines.n) {
         const struct kap_str line = kap_take_line(&lines);
@@ -95,20 +97,20 @@ static void blame_encoding(struct kap_str lines, struct kap_buf *blamed, struct 
         uint32_t rune;
         while ((n = kap_utf8_decode(line.p + valid, line.n - valid, &rune)))
             valid += n;
-        kap_buf_add(valid < line.n ? blamed : others, line);
+        kap_buf_add(valid < line.n ? rejected : others, line);
     }
 }
 
-void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *blamed,
+void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *rejected,
                              struct kap_buf *others)
 {
     json_t *tree = json_loadb(response.p, response.n, JSON_ALLOW_NUL, NULL);
     const json_t *data = json_object_get(tree, "data");
     if (json_is_object(data))
-        blame_numbered(lines, data, blamed, others);
+        reject_numbered_line(lines, data, rejected, others);
     else if (find_text(response, KAP_STR("body content is not valid utf8")))
-        blame_encoding(lines, blamed, others);
+        reject_invalid_utf8(lines, rejected, others);
     else
-        blame_quoted(lines, kap_json_get_str(tree, "message"), blamed, others);
+        reject_quoted_lines(lines, kap_json_get_str(tree, "message"), rejected, others);
     json_decref(tree);
 }

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 
 /* Appends each line either to `blamed` or to `others`, in their order. The others may be refused in turn. */
-void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *blamed,
+void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *rejected,
                              struct kap_buf *others);
 
 #endif

@@ -11,14 +11,14 @@ struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
     r->by_name = by_name;
     r->fn = fn;
     r->ctx = ctx;
-    r->split.max_bytes = r->packed.max = KAP_RESULT_CHUNK_BYTES;
+    r->split.max_bytes = r->unparsed.max = KAP_RESULT_CHUNK_BYTES;
     return r;
 }
 
 void kap_result_keep_types(struct kap_result *r, bool in_json)
 {
-    r->typed = true;
-    r->json_typed = in_json;
+    r->keeps_types = true;
+    r->keeps_json_types = in_json;
 }
 
 bool kap_result_lacks_keys(const struct kap_result *r)
@@ -30,13 +30,13 @@ void kap_result_free(struct kap_result *r)
 {
     if (!r)
         return;
-    kap_block_free(r->open);
+    kap_block_free(r->open_series);
     kap_json_split_done(&r->split);
-    kap_buf_done(&r->packed);
+    kap_buf_done(&r->unparsed);
     kap_free(r);
 }
 
-static struct kap_str text_of(const json_t *v)
+static struct kap_str get_json_text(const json_t *v)
 {
     return kap_strn(json_string_value(v), json_string_length(v));
 }
@@ -49,7 +49,7 @@ static const struct kap_tags *read_tags(json_t *object)
     const char *key;
     json_t *value;
     json_object_foreach(object, key, value) if (json_is_string(value))
-        v[used++] = (struct kap_tag){ kap_sym_c(key), text_of(value) };
+        v[used++] = (struct kap_tag){ kap_sym_c(key), get_json_text(value) };
     const struct kap_tags *tags = kap_tags_new(v, used);
     kap_free(v);
     return tags;
@@ -58,7 +58,7 @@ static const struct kap_tags *read_tags(json_t *object)
 static struct kap_value read_value(const json_t *v, bool typed)
 {
     switch (json_typeof(v)) {
-    case JSON_STRING: return kap_value_s(text_of(v));
+    case JSON_STRING: return kap_value_s(get_json_text(v));
     case JSON_INTEGER:
         if (typed)
             return kap_value_i(json_integer_value(v));
@@ -80,7 +80,7 @@ static enum kap_status read_time(const json_t *v, int64_t *ret, struct kap_error
         KAP_AUTO_FREE char *shown = json_dumps(v, JSON_ENCODE_ANY);
         return kap_fail(err, KAP_EINVAL, "unexpected time value: %s", shown ? shown : "null");
     }
-    if (kap_time_parse_rfc3339(text_of(v), ret, err) == KAP_OK)
+    if (kap_time_parse_rfc3339(get_json_text(v), ret, err) == KAP_OK)
         return KAP_OK;
     kap_wrap(err, "unexpected time format");
     return KAP_EINVAL;
@@ -92,17 +92,17 @@ void kap_result_columns_done(struct kap_result_columns *c)
     kap_free(c->row);
 }
 
-void kap_result_columns(struct kap_result_columns *c, size_t n)
+void kap_result_columns_init(struct kap_result_columns *c, size_t n)
 {
     *c = (struct kap_result_columns){ n, KAP_ARRAY(const struct kap_sym *, n + 1), KAP_ARRAY(struct kap_field, n + 1) };
 }
 
-void kap_result_column(struct kap_result_columns *c, size_t i, struct kap_str name)
+void kap_result_set_column(struct kap_result_columns *c, size_t i, struct kap_str name)
 {
     c->names[i] = kap_str_is(name, "time") ? NULL : kap_sym(name.p ? name : KAP_STR(""));
 }
 
-void kap_result_row(struct kap_block *b, int64_t time_ns, const struct kap_field *row, size_t n)
+void kap_result_add_row(struct kap_block *b, int64_t time_ns, const struct kap_field *row, size_t n)
 {
     if (n == 0)
         return;
@@ -127,7 +127,7 @@ static enum kap_status add_row(struct kap_block *b, const struct kap_result_colu
         else if (!json_is_null(v))
             c->row[n++] = (struct kap_field){ c->names[i], read_value(v, typed) };
     }
-    kap_result_row(b, time_ns, c->row, n);
+    kap_result_add_row(b, time_ns, c->row, n);
     return KAP_OK;
 }
 
@@ -135,9 +135,9 @@ static enum kap_status add_rows(struct kap_block *b, const json_t *series, bool 
 {
     const json_t *columns = json_object_get(series, "columns"), *values = json_object_get(series, "values");
     struct kap_result_columns c;
-    kap_result_columns(&c, json_array_size(columns));
+    kap_result_columns_init(&c, json_array_size(columns));
     for (size_t i = 0; i < c.n; i++)
-        kap_result_column(&c, i, text_of(json_array_get(columns, i)));
+        kap_result_set_column(&c, i, get_json_text(json_array_get(columns, i)));
     enum kap_status st = KAP_OK;
     for (size_t i = 0; st == KAP_OK && i < json_array_size(values); i++)
         st = add_row(b, &c, json_array_get(values, i), typed, err);
@@ -147,35 +147,37 @@ static enum kap_status add_rows(struct kap_block *b, const json_t *series, bool 
 
 static enum kap_status close_series(struct kap_result *r, struct kap_error *err)
 {
-    struct kap_block *b = KAP_STEAL(r->open);
+    struct kap_block *b = KAP_STEAL(r->open_series);
     return b ? r->fn(r->ctx, b, err) : KAP_OK;
 }
 
 /* A series ends where the next one begins. Long ones have several parts, which InfluxDB 1 marks with "partial" and
  * InfluxDB 3 does not. */
-enum kap_status kap_result_series(struct kap_result *r, int64_t statement, struct kap_str text,
-                                  const struct kap_tags *tags, struct kap_error *err)
+enum kap_status kap_result_select_series(struct kap_result *r, int64_t statement, struct kap_str text,
+                                         const struct kap_tags *tags, struct kap_error *err)
 {
     const struct kap_sym *name = kap_sym(text.p ? text : KAP_STR(""));
-    if (r->open && r->statement == statement && r->open->name == name && kap_tags_eq(r->open->tags, tags))
+    if (r->open_series && r->statement == statement && r->open_series->name == name &&
+        kap_tags_eq(r->open_series->tags, tags))
         return KAP_OK;
     KAP_TRY(close_series(r, err));
     r->statement = statement;
-    r->open = kap_block_new(name, tags, r->by_name);
+    r->open_series = kap_block_new(name, tags, r->by_name);
     return KAP_OK;
 }
 
 static enum kap_status open_series(struct kap_result *r, int64_t statement, const json_t *series, struct kap_error *err)
 {
     const struct kap_tags *tags = read_tags(json_object_get(series, "tags"));
-    const enum kap_status st = kap_result_series(r, statement, text_of(json_object_get(series, "name")), tags, err);
+    const enum kap_status st = kap_result_select_series(r, statement, get_json_text(json_object_get(series, "name")),
+                                                        tags, err);
     kap_tags_unref(tags);
     return st;
 }
 
-static enum kap_status own_error(const json_t *object, struct kap_error *err)
+static enum kap_status check_error_member(const json_t *object, struct kap_error *err)
 {
-    const struct kap_str text = text_of(json_object_get(object, "error"));
+    const struct kap_str text = get_json_text(json_object_get(object, "error"));
     return text.n ? kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text)) : KAP_OK;
 }
 
@@ -183,35 +185,35 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
 {
     if (!json_is_object(root))
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: the response is no object");
-    KAP_TRY(own_error(root, err));
+    KAP_TRY(check_error_member(root, err));
     size_t i, k;
     json_t *result, *series;
     json_array_foreach(json_object_get(root, "results"), i, result)
     {
-        KAP_TRY(own_error(result, err));
+        KAP_TRY(check_error_member(result, err));
         const json_t *id = json_object_get(result, "statement_id"); /* older versions have none */
         const int64_t statement = id ? (int64_t)json_number_value(id) : (int64_t)i;
         json_array_foreach(json_object_get(result, "series"), k, series)
         {
             KAP_TRY(open_series(r, statement, series, err));
-            KAP_TRY(add_rows(r->open, series, r->json_typed, err));
+            KAP_TRY(add_rows(r->open_series, series, r->keeps_json_types, err));
         }
     }
     return KAP_OK;
 }
 
 /* With types also times are integers. Numbers that are too large for one are floats. */
-static json_t *parse(const struct kap_result *r, struct kap_str text, json_error_t *why)
+static json_t *parse_document(const struct kap_result *r, struct kap_str text, json_error_t *why)
 {
     const size_t usual = JSON_ALLOW_NUL | JSON_DECODE_ANY;
-    json_t *root = r->typed ? json_loadb(text.p, text.n, usual, why) : NULL;
+    json_t *root = r->keeps_types ? json_loadb(text.p, text.n, usual, why) : NULL;
     return root ? root : json_loadb(text.p, text.n, usual | JSON_DECODE_INT_AS_REAL, why);
 }
 
 static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_error *err)
 {
     json_error_t why;
-    json_t *root = parse(ctx, text, &why);
+    json_t *root = parse_document(ctx, text, &why);
     if (!root)
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
     const enum kap_status st = read_root(ctx, root, err);
@@ -220,22 +222,22 @@ static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_
 }
 
 /* The first byte shows it: a JSON document is no map of MessagePack. */
-static bool is_packed(struct kap_result *r, struct kap_str piece)
+static bool detect_msgpack(struct kap_result *r, struct kap_str piece)
 {
-    if (r->typed && !r->began && piece.n) {
+    if (r->keeps_types && !r->is_format_known && piece.n) {
         const unsigned char first = (unsigned char)piece.p[0];
-        r->began = true;
-        r->is_packed = first >= 0x80;
+        r->is_format_known = true;
+        r->is_msgpack = first >= 0x80;
         r->lacks_keys = (first & 0xf0) == 0x90 || first == 0xdc || first == 0xdd;
     }
-    return r->is_packed;
+    return r->is_msgpack;
 }
 
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err)
 {
-    if (is_packed(r, piece))
+    if (detect_msgpack(r, piece))
         return r->lacks_keys ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response has no keys")
-                             : kap_result_feed_packed(r, piece, err);
+                             : kap_result_feed_msgpack(r, piece, err);
     if (kap_json_split_feed(&r->split, piece, read_document, r, err) == KAP_OK)
         return KAP_OK;
     return err ? err->status : KAP_EINVAL;
@@ -243,8 +245,8 @@ enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, stru
 
 enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err)
 {
-    if (r->is_packed) {
-        KAP_TRY(kap_result_end_packed(r, err));
+    if (r->is_msgpack) {
+        KAP_TRY(kap_result_end_msgpack(r, err));
         return close_series(r, err);
     }
     if (kap_json_split_end(&r->split, read_document, r, err) != KAP_OK) {
@@ -255,26 +257,26 @@ enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err)
     return close_series(r, err);
 }
 
-enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err)
+enum kap_status kap_result_check(struct kap_str response, struct kap_error *err)
 {
     json_error_t why;
-    json_t *root = json_loadb(answer.p, answer.n, JSON_ALLOW_NUL, &why);
+    json_t *root = json_loadb(response.p, response.n, JSON_ALLOW_NUL, &why);
     if (!root)
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
-    enum kap_status st = own_error(root, err);
+    enum kap_status st = check_error_member(root, err);
     size_t i;
     json_t *result;
     json_array_foreach(json_object_get(root, "results"), i, result)
     {
         if (st == KAP_OK)
-            st = own_error(result, err);
+            st = check_error_member(result, err);
     }
     json_decref(root);
     return st;
 }
 
 /* The first line of a body in plain text; "": it is a page of a proxy, or no text. */
-static struct kap_str plain_reason(struct kap_str body)
+static struct kap_str find_plain_reason(struct kap_str body)
 {
     struct kap_str line = kap_str_trim(body);
     size_t n = 0;
@@ -288,15 +290,16 @@ static struct kap_str plain_reason(struct kap_str body)
 
 /* InfluxDB 1.x says {"error":".."} in the format that was asked for, InfluxDB 2 {"code":"..","message":".."}, and
  * InfluxDB 3.0 to 3.6 mostly use plain text. */
-enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err)
+enum kap_status kap_result_read_error(long status, struct kap_str body, struct kap_error *err)
 {
     json_t *root = json_loadb(body.p, body.n, JSON_ALLOW_NUL, NULL);
-    enum kap_status st = own_error(root, err);
-    const struct kap_str message = root ? text_of(json_object_get(root, "message")) : kap_result_packed_error(body);
+    enum kap_status st = check_error_member(root, err);
+    const struct kap_str message = root ? get_json_text(json_object_get(root, "message"))
+                                        : kap_result_find_msgpack_error(body);
     if (st == KAP_OK && message.n)
         st = kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(message));
     json_decref(root);
-    const struct kap_str reason = plain_reason(body);
+    const struct kap_str reason = find_plain_reason(body);
     if (st == KAP_OK)
         st = kap_fail(err, KAP_EIO, "invalid response: code %ld%s%.*s", status, reason.n ? ": " : "",
                       KAP_STR_ARG(reason));

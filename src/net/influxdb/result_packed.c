@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/data/msgpack.h"
 
-static enum kap_status damaged(struct kap_error *err)
+static enum kap_status fail_as_damaged(struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response is damaged");
 }
@@ -31,9 +31,9 @@ static void read_columns(struct kap_msgpack_reader *m, struct kap_result_columns
 {
     const uint32_t n = kap_msgpack_array(m);
     const bool fits = n <= m->n - m->at; /* each takes a byte at least */
-    kap_result_columns(c, fits ? n : 0);
+    kap_result_columns_init(c, fits ? n : 0);
     for (size_t i = 0; i < c->n && m->state == KAP_MSGPACK_OK; i++)
-        kap_result_column(c, i, kap_msgpack_raw(m));
+        kap_result_set_column(c, i, kap_msgpack_raw(m));
 }
 
 static void read_row(struct kap_msgpack_reader *m, struct kap_block *b, const struct kap_result_columns *c)
@@ -50,7 +50,7 @@ static void read_row(struct kap_msgpack_reader *m, struct kap_block *b, const st
             c->row[n++] = (struct kap_field){ c->names[i], v };
     }
     if (m->state == KAP_MSGPACK_OK)
-        kap_result_row(b, time_ns, c->row, n);
+        kap_result_add_row(b, time_ns, c->row, n);
 }
 
 struct series { /* members of the answer that still have to be read: tags may stand behind the rows */
@@ -62,19 +62,19 @@ static enum kap_status read_series(struct kap_result *r, int64_t statement, cons
 {
     struct kap_msgpack_reader tags = kap_msgpack_reader(s->tags), columns = kap_msgpack_reader(s->columns),
                               values = kap_msgpack_reader(s->values);
-    const struct kap_tags *own = s->tags.n ? read_tags(&tags) : kap_tags_ref(kap_tags_empty);
-    const enum kap_status st = kap_result_series(r, statement, s->name, own, err);
-    kap_tags_unref(own);
+    const struct kap_tags *series_tags = s->tags.n ? read_tags(&tags) : kap_tags_ref(kap_tags_empty);
+    const enum kap_status st = kap_result_select_series(r, statement, s->name, series_tags, err);
+    kap_tags_unref(series_tags);
     KAP_TRY(st);
     struct kap_result_columns c = { 0 };
     read_columns(&columns, &c);
     const uint32_t n = s->values.n ? kap_msgpack_array(&values) : 0;
     for (uint32_t i = 0; i < n && values.state == KAP_MSGPACK_OK; i++)
-        read_row(&values, r->open, &c);
+        read_row(&values, r->open_series, &c);
     kap_result_columns_done(&c);
     return values.state == KAP_MSGPACK_OK && columns.state == KAP_MSGPACK_OK && tags.state == KAP_MSGPACK_OK
                ? KAP_OK
-               : damaged(err);
+               : fail_as_damaged(err);
 }
 
 static enum kap_status read_all_series(struct kap_result *r, int64_t statement, struct kap_str list,
@@ -98,19 +98,19 @@ static enum kap_status read_all_series(struct kap_result *r, int64_t statement, 
                 (void)kap_msgpack_skip(&m);
         }
         if (m.state != KAP_MSGPACK_OK)
-            return damaged(err);
+            return fail_as_damaged(err);
         KAP_TRY(read_series(r, statement, &s, err));
     }
     return KAP_OK;
 }
 
-static enum kap_status own_error(struct kap_msgpack_reader *m, struct kap_error *err)
+static enum kap_status fail_with_server_error(struct kap_msgpack_reader *m, struct kap_error *err)
 {
     const struct kap_str text = kap_msgpack_raw(m);
     return kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text));
 }
 
-struct kap_str kap_result_packed_error(struct kap_str body)
+struct kap_str kap_result_find_msgpack_error(struct kap_str body)
 {
     struct kap_msgpack_reader m = kap_msgpack_reader(body);
     for (uint32_t k = kap_msgpack_map(&m); k > 0 && m.state == KAP_MSGPACK_OK; k--) {
@@ -129,7 +129,7 @@ static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_read
     for (uint32_t k = kap_msgpack_map(m); k > 0 && m->state == KAP_MSGPACK_OK; k--) {
         const struct kap_str key = kap_msgpack_raw(m);
         if (kap_str_is(key, "error"))
-            return own_error(m, err);
+            return fail_with_server_error(m, err);
         if (kap_str_is(key, "series"))
             series = kap_msgpack_skip(m);
         else if (kap_str_is(key, "statement_id"))
@@ -137,7 +137,7 @@ static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_read
         else
             (void)kap_msgpack_skip(m);
     }
-    return m->state == KAP_MSGPACK_OK ? read_all_series(r, statement, series, err) : damaged(err);
+    return m->state == KAP_MSGPACK_OK ? read_all_series(r, statement, series, err) : fail_as_damaged(err);
 }
 
 static enum kap_status read_document(struct kap_result *r, struct kap_str text, struct kap_error *err)
@@ -146,7 +146,7 @@ static enum kap_status read_document(struct kap_result *r, struct kap_str text, 
     for (uint32_t k = kap_msgpack_map(&m); k > 0 && m.state == KAP_MSGPACK_OK; k--) {
         const struct kap_str key = kap_msgpack_raw(&m);
         if (kap_str_is(key, "error"))
-            return own_error(&m, err);
+            return fail_with_server_error(&m, err);
         if (!kap_str_is(key, "results")) {
             (void)kap_msgpack_skip(&m);
             continue;
@@ -154,44 +154,45 @@ static enum kap_status read_document(struct kap_result *r, struct kap_str text, 
         for (uint32_t n = kap_msgpack_array(&m); n > 0 && m.state == KAP_MSGPACK_OK; n--)
             KAP_TRY(read_result(r, &m, err));
     }
-    return m.state == KAP_MSGPACK_OK ? KAP_OK : damaged(err);
+    return m.state == KAP_MSGPACK_OK ? KAP_OK : fail_as_damaged(err);
 }
 
 /* All documents that are complete; the rest stays. */
-static enum kap_status read_complete(struct kap_result *r, struct kap_error *err)
+static enum kap_status read_complete_documents(struct kap_result *r, struct kap_error *err)
 {
-    struct kap_msgpack_reader m = kap_msgpack_reader(kap_buf_str(&r->packed));
+    struct kap_msgpack_reader m = kap_msgpack_reader(kap_buf_str(&r->unparsed));
     size_t read = 0;
-    while (read < r->packed.n) {
+    while (read < r->unparsed.n) {
         const struct kap_str document = kap_msgpack_skip(&m);
         if (m.state == KAP_MSGPACK_BAD)
-            return damaged(err);
+            return fail_as_damaged(err);
         if (m.state == KAP_MSGPACK_MORE)
             break;
         KAP_TRY(read_document(r, document, err));
         read = m.at;
     }
     if (read)
-        memmove(r->packed.p, r->packed.p + read, r->packed.n - read);
-    r->packed.n -= read;
+        memmove(r->unparsed.p, r->unparsed.p + read, r->unparsed.n - read);
+    r->unparsed.n -= read;
     return KAP_OK;
 }
 
 /* A document is looked through from its beginning each time, so the next attempt waits for a quarter more. */
-enum kap_status kap_result_feed_packed(struct kap_result *r, struct kap_str piece, struct kap_error *err)
+enum kap_status kap_result_feed_msgpack(struct kap_result *r, struct kap_str piece, struct kap_error *err)
 {
-    kap_buf_add(&r->packed, piece);
-    if (r->packed.failed)
+    kap_buf_add(&r->unparsed, piece);
+    if (r->unparsed.failed)
         return kap_fail(err, KAP_ELIMIT, "a part of the response has more than %d MiB", KAP_RESULT_CHUNK_BYTES >> 20);
-    if (r->packed.n < r->enough)
+    if (r->unparsed.n < r->parse_at_bytes)
         return KAP_OK;
-    KAP_TRY(read_complete(r, err));
-    r->enough = r->packed.n + r->packed.n / 4;
+    KAP_TRY(read_complete_documents(r, err));
+    r->parse_at_bytes = r->unparsed.n + r->unparsed.n / 4;
     return KAP_OK;
 }
 
-enum kap_status kap_result_end_packed(struct kap_result *r, struct kap_error *err)
+enum kap_status kap_result_end_msgpack(struct kap_result *r, struct kap_error *err)
 {
-    KAP_TRY(read_complete(r, err));
-    return r->packed.n ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response is cut short") : KAP_OK;
+    KAP_TRY(read_complete_documents(r, err));
+    return r->unparsed.n ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response is cut short")
+                         : KAP_OK;
 }

@@ -12,12 +12,12 @@
 
 #include <time.h>
 
-#define STOP_NS (2 * KAP_S)   /* for what waits, when the server ends */
-#define GONE_NS (30 * KAP_S)  /* the same, when the cluster was taken out of the configuration */
-#define TAKING_NS (3 * KAP_S) /* an InfluxDB that has taken a write since then works */
-#define TICK_NS (KAP_S / 5)   /* while something waits in memory */
+#define STOP_NS (2 * KAP_S)          /* for what waits, when the server ends */
+#define REMOVED_STOP_NS (30 * KAP_S) /* the same, when the cluster was taken out of the configuration */
+#define ACCEPTING_NS (3 * KAP_S)     /* an InfluxDB that has taken a write since then works */
+#define TICK_NS (KAP_S / 5)          /* while something waits in memory */
 #define IDLE_MS 60000
-#define BRAKE_BYTES (KAP_INFLUXDB_QUEUE_BYTES / 2)
+#define BACKPRESSURE_BYTES (KAP_INFLUXDB_QUEUE_BYTES / 2)
 
 static int64_t now(void)
 {
@@ -26,48 +26,48 @@ static int64_t now(void)
 
 /* --- requests --- */
 
-static void set_write(struct kap_write_place *p, const struct kap_write_attempt *a)
+static void build_write_request(struct kap_write_target *p, const struct kap_write_attempt *a)
 {
     kap_buf_adds(&p->path, "write?");
-    kap_influxdb_parameter(&p->path, "consistency", kap_sym_str(a->consistency));
-    kap_influxdb_parameter(&p->path, "db", kap_sym_str(a->db));
-    kap_influxdb_parameter(&p->path, "precision", kap_sym_str(a->precision));
-    kap_influxdb_parameter(&p->path, "rp", kap_sym_str(a->rp));
-    kap_buf_reset(&p->packed);
-    const bool packs = p->settings->gzip && !a->packed;
-    if (packs)
-        kap_gzip(a->lines, &p->packed);
+    kap_influxdb_add_parameter(&p->path, "consistency", kap_sym_str(a->consistency));
+    kap_influxdb_add_parameter(&p->path, "db", kap_sym_str(a->db));
+    kap_influxdb_add_parameter(&p->path, "precision", kap_sym_str(a->precision));
+    kap_influxdb_add_parameter(&p->path, "rp", kap_sym_str(a->rp));
+    kap_buf_reset(&p->gzipped);
+    const bool should_compress = p->settings->gzip && !a->is_gzipped;
+    if (should_compress)
+        kap_gzip(a->lines, &p->gzipped);
     p->call = (struct kap_influxdb_call){ .path = p->path.p,
-                                          .post = true,
-                                          .packed = packs || a->packed,
-                                          .body = packs ? kap_buf_str(&p->packed) : a->lines };
+                                          .is_post = true,
+                                          .is_gzipped = should_compress || a->is_gzipped,
+                                          .body = should_compress ? kap_buf_str(&p->gzipped) : a->lines };
 }
 
-static void set_statement(struct kap_write_place *p, const struct kap_write_attempt *a)
+static void build_create_request(struct kap_write_target *p, const struct kap_write_attempt *a)
 {
     KAP_AUTO_BUF struct kap_buf statement = { 0 };
-    if (a->what == KAP_ATTEMPT_MAKE_DATABASE)
-        kap_influxdb_database_text(&statement, kap_sym_str(a->db), kap_sym_str(a->rp));
+    if (a->kind == KAP_ATTEMPT_CREATE_DATABASE)
+        kap_influxdb_add_create_database(&statement, kap_sym_str(a->db), kap_sym_str(a->rp));
     else
-        kap_influxdb_policy_text(&statement, kap_sym_str(a->db), kap_sym_str(a->rp));
+        kap_influxdb_add_create_policy(&statement, kap_sym_str(a->db), kap_sym_str(a->rp));
     kap_buf_adds(&p->path, "query?");
-    kap_influxdb_parameter(&p->path, "q", kap_buf_str(&statement));
-    p->call = (struct kap_influxdb_call){ .path = p->path.p, .post = true };
+    kap_influxdb_add_parameter(&p->path, "q", kap_buf_str(&statement));
+    p->call = (struct kap_influxdb_call){ .path = p->path.p, .is_post = true };
 }
 
-static void try_url(struct kap_influxdb_sender *s, struct kap_write_place *p)
+static void try_next_url(struct kap_influxdb_sender *s, struct kap_write_target *p)
 {
     const struct kap_influxdb_settings *c = p->settings;
-    kap_influxdb_begin(p->handle, c, c->urls[(p->url + p->tried++) % c->nurls], &p->call, &p->answer);
+    kap_influxdb_begin_call(p->handle, c, c->urls[(p->first_url + p->urls_tried++) % c->nurls], &p->call, &p->response);
     curl_easy_setopt(p->handle, CURLOPT_PRIVATE, p);
     curl_multi_add_handle(s->multi, p->handle);
 }
 
 /* The settings of now; those of before for a cluster that is gone. Referenced. */
-static struct kap_influxdb_settings *current(struct kap_influxdb_sender *s)
+static struct kap_influxdb_settings *ref_current_settings(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
-    struct kap_influxdb_settings *c = s->settings ? s->settings : s->last_settings;
+    struct kap_influxdb_settings *c = s->settings ? s->settings : s->previous_settings;
     atomic_fetch_add(&c->refs, 1);
     kap_unlock(&s->db->lock);
     return c;
@@ -76,55 +76,55 @@ static struct kap_influxdb_settings *current(struct kap_influxdb_sender *s)
 static void begin_requests(struct kap_influxdb_sender *s, int64_t now_ns)
 {
     struct kap_write_attempt a;
-    for (size_t i = 0; i < s->nplaces; i++) {
-        struct kap_write_place *p = s->places[i];
+    for (size_t i = 0; i < s->ntargets; i++) {
+        struct kap_write_target *p = s->targets[i];
         if (p->settings)
             continue;
-        struct kap_influxdb_settings *c = current(s);
-        if (!kap_write_queue_next(p->queue, now_ns, c->gzip, &a)) {
+        struct kap_influxdb_settings *c = ref_current_settings(s);
+        if (!kap_write_queue_begin_attempt(p->queue, now_ns, c->gzip, &a)) {
             kap_influxdb_settings_unref(c);
             continue;
         }
         p->settings = c;
-        p->url = atomic_load(&p->settings->url);
-        p->tried = 0;
-        p->is_write = a.what == KAP_ATTEMPT_WRITE;
+        p->first_url = atomic_load(&p->settings->url_index);
+        p->urls_tried = 0;
+        p->is_write = a.kind == KAP_ATTEMPT_WRITE;
         kap_buf_reset(&p->path);
         if (p->is_write)
-            set_write(p, &a);
+            build_write_request(p, &a);
         else
-            set_statement(p, &a);
-        try_url(s, p);
+            build_create_request(p, &a);
+        try_next_url(s, p);
     }
 }
 
-static void free_request(struct kap_write_place *p)
+static void free_request(struct kap_write_target *p)
 {
     kap_influxdb_settings_unref(p->settings);
     p->settings = NULL;
-    kap_buf_done(&p->packed);
+    kap_buf_done(&p->gzipped);
 }
 
-static void end_request(struct kap_influxdb_sender *s, struct kap_write_place *p, CURLcode code)
+static void end_request(struct kap_influxdb_sender *s, struct kap_write_target *p, CURLcode code)
 {
-    struct kap_influxdb_response *a = &p->answer;
+    struct kap_influxdb_response *a = &p->response;
     curl_multi_remove_handle(s->multi, p->handle);
-    kap_influxdb_end(p->handle, code, a);
-    const bool answered = !kap_influxdb_worth_repeating(a->status);
-    if (!answered && p->tried < p->settings->nurls) {
-        try_url(s, p);
+    kap_influxdb_end_call(p->handle, code, a);
+    const bool has_responded = !kap_influxdb_is_retryable(a->status);
+    if (!has_responded && p->urls_tried < p->settings->nurls) {
+        try_next_url(s, p);
         return;
     }
-    if (answered)
-        atomic_store(&p->settings->url, (p->url + p->tried - 1) % p->settings->nurls);
+    if (has_responded)
+        atomic_store(&p->settings->url_index, (p->first_url + p->urls_tried - 1) % p->settings->nurls);
     if (!p->is_write && a->status / 100 == 2 && kap_result_check(kap_buf_str(&a->text), NULL) != KAP_OK)
         a->status = 400;
     const int64_t now_ns = now();
-    kap_write_queue_answer(p->queue, a->status, a->retry_after_s, a->text.n ? kap_buf_str(&a->text) : kap_str(a->why),
-                           now_ns);
+    kap_write_queue_end_attempt(p->queue, a->status, a->retry_after_s,
+                                a->text.n ? kap_buf_str(&a->text) : kap_str(a->curl_error), now_ns);
     if (a->status / 100 == 2) {
         kap_lock(&s->db->lock);
-        s->taken_ns = now_ns;
+        s->accepted_ns = now_ns;
         kap_unlock(&s->db->lock);
     }
     free_request(p);
@@ -138,21 +138,21 @@ static bool end_requests(struct kap_influxdb_sender *s)
         const CURLcode code = m->data.result;
         char *p = NULL;
         if (m->msg == CURLMSG_DONE && curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &p) == CURLE_OK)
-            end_request(s, (struct kap_write_place *)(void *)p, code);
+            end_request(s, (struct kap_write_target *)(void *)p, code);
     }
     return any;
 }
 
 /* --- queues --- */
 
-static struct kap_write_place *place_of(struct kap_influxdb_sender *s, const struct kap_sym *db,
-                                        const struct kap_sym *rp)
+static struct kap_write_target *get_or_add_target(struct kap_influxdb_sender *s, const struct kap_sym *db,
+                                                  const struct kap_sym *rp)
 {
-    for (size_t i = 0; i < s->nplaces; i++)
-        if (s->places[i]->db == db && s->places[i]->rp == rp)
-            return s->places[i];
-    struct kap_write_place *p = kap_influxdb_new_place(s, db, rp);
-    kap_influxdb_keep_queue(s, p);
+    for (size_t i = 0; i < s->ntargets; i++)
+        if (s->targets[i]->db == db && s->targets[i]->rp == rp)
+            return s->targets[i];
+    struct kap_write_target *p = kap_influxdb_add_target(s, db, rp);
+    kap_influxdb_attach_spool(s, p);
     return p;
 }
 
@@ -162,19 +162,19 @@ static bool take_inbox(struct kap_influxdb_sender *s)
     kap_lock(&s->db->lock);
     struct kap_write_entry *first = s->inbox;
     if (first)
-        s->oldest = KAP_MIN(s->oldest, first->number);
+        s->oldest_number = KAP_MIN(s->oldest_number, first->number);
     s->queued_bytes += s->inbox_bytes;
     s->inbox = NULL;
     s->inbox_end = &s->inbox;
     s->inbox_bytes = 0;
-    const bool changed = s->changed;
-    s->changed = false;
+    const bool changed = s->has_new_settings;
+    s->has_new_settings = false;
     if (s->settings)
-        s->keeping = s->settings->keeping;
+        s->queue_options = s->settings->queue_options;
     kap_unlock(&s->db->lock);
     for (struct kap_write_entry *e = first, *next; e; e = next) {
         next = e->next;
-        kap_write_queue_add(place_of(s, e->db, e->rp)->queue, e);
+        kap_write_queue_add(get_or_add_target(s, e->db, e->rp)->queue, e);
     }
     return changed;
 }
@@ -182,35 +182,36 @@ static bool take_inbox(struct kap_influxdb_sender *s)
 static size_t queued_bytes(const struct kap_influxdb_sender *s)
 {
     size_t bytes = 0;
-    for (size_t i = 0; i < s->nplaces; i++)
-        bytes += kap_write_queue_bytes(s->places[i]->queue);
+    for (size_t i = 0; i < s->ntargets; i++)
+        bytes += kap_write_queue_bytes(s->targets[i]->queue);
     return bytes;
 }
 
 /* In memory. Of the queue that takes the most: the others are not to blame. */
-static void keep_limit(struct kap_influxdb_sender *s)
+static void enforce_memory_limit(struct kap_influxdb_sender *s)
 {
     size_t bytes;
     while ((bytes = queued_bytes(s)) > KAP_INFLUXDB_QUEUE_BYTES) {
-        struct kap_write_queue *most = s->places[0]->queue;
-        for (size_t i = 1; i < s->nplaces; i++)
-            if (kap_write_queue_bytes(s->places[i]->queue) > kap_write_queue_bytes(most))
-                most = s->places[i]->queue;
-        const size_t has = kap_write_queue_bytes(most), excess = bytes - KAP_INFLUXDB_QUEUE_BYTES;
-        kap_write_queue_drop(most, has > excess ? has - excess : 0, "too much is waiting to be written");
-        if (kap_write_queue_bytes(most) == has)
+        struct kap_write_queue *largest = s->targets[0]->queue;
+        for (size_t i = 1; i < s->ntargets; i++)
+            if (kap_write_queue_bytes(s->targets[i]->queue) > kap_write_queue_bytes(largest))
+                largest = s->targets[i]->queue;
+        const size_t largest_bytes = kap_write_queue_bytes(largest), excess = bytes - KAP_INFLUXDB_QUEUE_BYTES;
+        kap_write_queue_drop(largest, largest_bytes > excess ? largest_bytes - excess : 0,
+                             "too much is waiting to be written");
+        if (kap_write_queue_bytes(largest) == largest_bytes)
             break; /* it is under way */
     }
 }
 
 /* Updates what other threads see. True: writers need not wait any more. */
-static bool publish(struct kap_influxdb_sender *s)
+static bool publish_state(struct kap_influxdb_sender *s)
 {
     struct kap_influxdb_stats sum = { 0 };
     uint64_t oldest = UINT64_MAX;
-    for (size_t i = 0; i < s->nplaces; i++) {
+    for (size_t i = 0; i < s->ntargets; i++) {
         struct kap_write_queue_stats st;
-        kap_write_queue_stats(s->places[i]->queue, &st);
+        kap_write_queue_stats(s->targets[i]->queue, &st);
         sum.written += st.writes;
         sum.failed += st.failures;
         sum.lost += st.lost;
@@ -218,88 +219,89 @@ static bool publish(struct kap_influxdb_sender *s)
         sum.refused += st.refused;
         sum.dropped += st.dropped;
         sum.waiting += st.points;
-        oldest = KAP_MIN(oldest, kap_write_queue_oldest(s->places[i]->queue));
+        oldest = KAP_MIN(oldest, kap_write_queue_oldest(s->targets[i]->queue));
     }
     const size_t bytes = queued_bytes(s);
     kap_lock(&s->db->lock);
     s->stats = sum;
-    s->oldest = oldest;
+    s->oldest_number = oldest;
     s->queued_bytes = bytes;
-    const bool released = s->brakes && (bytes + s->inbox_bytes < BRAKE_BYTES / 2 || now() - s->taken_ns > TAKING_NS);
-    s->brakes = s->brakes && !released;
+    const bool released = s->has_backpressure &&
+                          (bytes + s->inbox_bytes < BACKPRESSURE_BYTES / 2 || now() - s->accepted_ns > ACCEPTING_NS);
+    s->has_backpressure = s->has_backpressure && !released;
     kap_unlock(&s->db->lock);
-    return released && atomic_fetch_sub(&s->db->brakes, 1) == 1;
+    return released && atomic_fetch_sub(&s->db->backpressure, 1) == 1;
 }
 
-static void report_room(struct kap_influxdb *db)
+static void report_capacity(struct kap_influxdb *db)
 {
-    kap_lock(&db->room_lock);
-    if (db->room)
-        db->room(db->room_ctx);
-    kap_unlock(&db->room_lock);
+    kap_lock(&db->capacity_lock);
+    if (db->on_capacity)
+        db->on_capacity(db->on_capacity_ctx);
+    kap_unlock(&db->capacity_lock);
 }
 
 /* --- the thread --- */
 
-static struct kap_influxdb_order *take_orders(struct kap_influxdb_sender *s)
+static struct kap_influxdb_job *take_jobs(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
-    struct kap_influxdb_order *o = KAP_STEAL(s->orders);
+    struct kap_influxdb_job *jobs = KAP_STEAL(s->jobs);
     kap_unlock(&s->db->lock);
-    return o;
+    return jobs;
 }
 
-static void finish_orders(struct kap_influxdb_sender *s, struct kap_influxdb_order *o, bool does_them)
+static void finish_jobs(struct kap_influxdb_sender *s, struct kap_influxdb_job *job, bool should_run)
 {
-    while (o) {
-        struct kap_influxdb_order *next = o->next; /* it is gone once it is done */
-        if (does_them)
-            o->fn(s, o->ctx);
-        sem_post(&o->done);
-        o = next;
+    while (job) {
+        struct kap_influxdb_job *next = job->next; /* it is gone once it is done */
+        if (should_run)
+            job->fn(s, job->ctx);
+        sem_post(&job->done);
+        job = next;
     }
 }
 
 /* Until something is due, comes or is answered. */
 static void sleep_until_due(struct kap_influxdb_sender *s, int64_t until_ns)
 {
-    for (size_t i = 0; i < s->nplaces; i++)
-        until_ns = KAP_MIN(until_ns, kap_write_queue_due(s->places[i]->queue));
+    for (size_t i = 0; i < s->ntargets; i++)
+        until_ns = KAP_MIN(until_ns, kap_write_queue_due(s->targets[i]->queue));
     kap_lock(&s->db->lock);
-    s->polling = !s->inbox && !s->changed && !s->orders;
-    const bool sleeps = s->polling, brakes = s->brakes;
+    s->is_polling = !s->inbox && !s->has_new_settings && !s->jobs;
+    const bool sleeps = s->is_polling, has_backpressure = s->has_backpressure;
     kap_unlock(&s->db->lock);
     const int64_t ms = until_ns == INT64_MAX ? IDLE_MS : (until_ns - now() + 999999) / 1000000;
     if (sleeps && ms > 0)
-        curl_multi_poll(s->multi, NULL, 0, (int)KAP_MIN(ms, brakes ? 250 : IDLE_MS), NULL);
+        curl_multi_poll(s->multi, NULL, 0, (int)KAP_MIN(ms, has_backpressure ? 250 : IDLE_MS), NULL);
     kap_lock(&s->db->lock);
-    s->polling = false;
+    s->is_polling = false;
     kap_unlock(&s->db->lock);
 }
 
 /* 0: it continues. */
-static int64_t time_to_end(struct kap_influxdb_sender *s)
+static int64_t get_stop_time_limit(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
-    const int64_t ns = s->db->stopping ? STOP_NS : s->settings ? 0 : GONE_NS;
+    const int64_t ns = s->db->is_stopping ? STOP_NS : s->settings ? 0 : REMOVED_STOP_NS;
     kap_unlock(&s->db->lock);
     return ns;
 }
 
 /* What is on disk waits there for the next process; what cannot be kept is lost. */
-static void give_up(struct kap_influxdb_sender *s, bool all)
+static void shut_down_queues(struct kap_influxdb_sender *s, bool all)
 {
-    for (size_t i = 0; i < s->nplaces; i++) {
-        struct kap_write_place *p = s->places[i];
+    for (size_t i = 0; i < s->ntargets; i++) {
+        struct kap_write_target *p = s->targets[i];
         struct kap_write_queue_stats st;
         kap_write_queue_stats(p->queue, &st);
-        if (p->settings && (all || (st.behind && st.kept))) {
+        if (p->settings && (all || (st.is_lagging && st.has_spool))) {
             curl_multi_remove_handle(s->multi, p->handle);
-            kap_influxdb_end(p->handle, CURLE_ABORTED_BY_CALLBACK, &p->answer);
+            kap_influxdb_end_call(p->handle, CURLE_ABORTED_BY_CALLBACK, &p->response);
             kap_write_queue_abort(p->queue);
             free_request(p);
         }
-        if (!all && (p->settings || !(kap_write_queue_failed(p->queue) || st.behind || st.paused)))
+        if (!all && (p->settings || !(kap_write_queue_has_failed(p->queue) || st.is_lagging || st.is_paused)))
             continue;
         if (!kap_write_queue_save(p->queue))
             kap_write_queue_drop(p->queue, 0, "no more time to write them");
@@ -307,18 +309,18 @@ static void give_up(struct kap_influxdb_sender *s, bool all)
     }
 }
 
-static void hurry(struct kap_influxdb_sender *s)
+static void skip_backoffs(struct kap_influxdb_sender *s)
 {
-    for (size_t i = 0; i < s->nplaces; i++)
-        kap_write_queue_hurry(s->places[i]->queue);
+    for (size_t i = 0; i < s->ntargets; i++)
+        kap_write_queue_skip_backoff(s->targets[i]->queue);
 }
 
-static bool is_taking(struct kap_influxdb_sender *s)
+static bool is_accepting_writes(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
-    const bool taking = s->taken_ns && now() - s->taken_ns <= TAKING_NS;
+    const bool is_accepting = s->accepted_ns && now() - s->accepted_ns <= ACCEPTING_NS;
     kap_unlock(&s->db->lock);
-    return taking;
+    return is_accepting;
 }
 
 static void *run_sender(void *arg)
@@ -329,35 +331,35 @@ static void *run_sender(void *arg)
     for (;;) {
         int running;
         /* The inbox is taken second, so that each order finds the points that came before it. */
-        struct kap_influxdb_order *orders = take_orders(s);
+        struct kap_influxdb_job *jobs = take_jobs(s);
         if (take_inbox(s))
-            hurry(s);
-        finish_orders(s, orders, true);
-        const bool soon = kap_influxdb_tick_queues(s, now(), is_taking(s));
-        keep_limit(s);
+            skip_backoffs(s);
+        finish_jobs(s, jobs, true);
+        const bool needs_tick = kap_influxdb_tick_queues(s, now(), is_accepting_writes(s));
+        enforce_memory_limit(s);
         begin_requests(s, now());
         curl_multi_perform(s->multi, &running);
-        const bool any = end_requests(s);
+        const bool has_finished_any = end_requests(s);
         if (end_ns)
-            give_up(s, now() >= end_ns);
-        if (publish(s))
-            report_room(s->db);
-        const int64_t left_ns = time_to_end(s);
+            shut_down_queues(s, now() >= end_ns);
+        if (publish_state(s))
+            report_capacity(s->db);
+        const int64_t left_ns = get_stop_time_limit(s);
         if (left_ns && (!end_ns || end_ns > now() + left_ns)) {
             end_ns = now() + left_ns;
-            hurry(s); /* once more */
+            skip_backoffs(s); /* once more */
             continue;
         }
         if (end_ns && queued_bytes(s) == 0)
             break;
-        const bool has_spares = kap_write_entry_trim_spares(now());
-        if (!any)
-            sleep_until_due(s, end_ns ? end_ns : soon || has_spares ? now() + TICK_NS : INT64_MAX);
+        const bool has_free_buffers = kap_write_entry_trim_free_list(now());
+        if (!has_finished_any)
+            sleep_until_due(s, end_ns ? end_ns : needs_tick || has_free_buffers ? now() + TICK_NS : INT64_MAX);
     }
     kap_lock(&s->db->lock);
-    s->ended = true;
+    s->has_ended = true;
     kap_unlock(&s->db->lock);
-    finish_orders(s, take_orders(s), false);
+    finish_jobs(s, take_jobs(s), false);
     return NULL;
 }
 
@@ -368,25 +370,25 @@ struct kap_influxdb_sender *kap_influxdb_sender_new(struct kap_influxdb *db, str
     s->multi = curl_multi_init();
     s->settings = c;
     s->cluster = kap_strdup(c->name);
-    s->keeping = c->keeping;
+    s->queue_options = c->queue_options;
     s->inbox_end = &s->inbox;
-    s->oldest = UINT64_MAX;
+    s->oldest_number = UINT64_MAX;
     return s;
 }
 
 void kap_influxdb_sender_free(struct kap_influxdb_sender *s)
 {
-    if (s->started)
+    if (s->has_started)
         kap_thread_join(s->thread);
-    for (size_t i = 0; i < s->nplaces; i++) {
-        struct kap_write_place *p = s->places[i];
+    for (size_t i = 0; i < s->ntargets; i++) {
+        struct kap_write_target *p = s->targets[i];
         kap_write_queue_free(p->queue);
         curl_easy_cleanup(p->handle);
-        kap_influxdb_response_done(&p->answer);
+        kap_influxdb_response_done(&p->response);
         kap_buf_done(&p->path);
         kap_free(p);
     }
-    kap_free(s->places);
+    kap_free(s->targets);
     kap_free(s->cluster);
     curl_multi_cleanup(s->multi);
     while (s->inbox) {
@@ -394,10 +396,10 @@ void kap_influxdb_sender_free(struct kap_influxdb_sender *s)
         s->inbox = e->next;
         kap_write_entry_free(e);
     }
-    if (s->brakes)
-        atomic_fetch_sub(&s->db->brakes, 1);
+    if (s->has_backpressure)
+        atomic_fetch_sub(&s->db->backpressure, 1);
     kap_influxdb_settings_unref(s->settings);
-    kap_influxdb_settings_unref(s->last_settings);
+    kap_influxdb_settings_unref(s->previous_settings);
     kap_free(s);
 }
 
@@ -413,28 +415,28 @@ static struct kap_influxdb_sender *find_sender(struct kap_influxdb *db, const st
 
 void kap_influxdb_sender_start(struct kap_influxdb_sender *s)
 {
-    if (!s->started && kap_thread_start(&s->thread, "influxdb", run_sender, s) == 0)
-        s->started = true; /* else the next write tries again */
+    if (!s->has_started && kap_thread_start(&s->thread, "influxdb", run_sender, s) == 0)
+        s->has_started = true; /* else the next write tries again */
 }
 
-bool kap_influxdb_sender_order(struct kap_influxdb_sender *s, void (*fn)(struct kap_influxdb_sender *s, void *ctx),
-                               void *ctx)
+bool kap_influxdb_sender_run_job(struct kap_influxdb_sender *s, void (*fn)(struct kap_influxdb_sender *s, void *ctx),
+                                 void *ctx)
 {
-    struct kap_influxdb_order o = { .fn = fn, .ctx = ctx };
+    struct kap_influxdb_job job = { .fn = fn, .ctx = ctx };
     kap_lock(&s->db->lock);
-    const bool runs = s->started && !s->ended;
+    const bool runs = s->has_started && !s->has_ended;
     if (runs) {
-        sem_init(&o.done, 0, 0);
-        o.next = s->orders;
+        sem_init(&job.done, 0, 0);
+        job.next = s->jobs;
         // cppcheck-suppress autoVariables -- this function waits until it was carried out
-        s->orders = &o;
+        s->jobs = &job;
         curl_multi_wakeup(s->multi);
     }
     kap_unlock(&s->db->lock);
     if (runs)
-        kap_sem_wait(&o.done);
+        kap_sem_wait(&job.done);
     if (runs)
-        sem_destroy(&o.done);
+        sem_destroy(&job.done);
     return runs;
 }
 
@@ -442,22 +444,23 @@ bool kap_influxdb_sender_order(struct kap_influxdb_sender *s, void (*fn)(struct 
 static void enqueue(struct kap_influxdb_sender *s, struct kap_write_entry *e)
 {
     kap_influxdb_sender_start(s);
-    e->number = ++s->db->requests;
+    e->number = ++s->db->write_count;
     *s->inbox_end = e;
     s->inbox_end = &e->next;
     s->inbox_bytes += e->lines.n;
-    if (!s->brakes && s->inbox_bytes + s->queued_bytes > BRAKE_BYTES && now() - s->taken_ns <= TAKING_NS) {
-        s->brakes = true;
-        atomic_fetch_add(&s->db->brakes, 1);
+    if (!s->has_backpressure && s->inbox_bytes + s->queued_bytes > BACKPRESSURE_BYTES &&
+        now() - s->accepted_ns <= ACCEPTING_NS) {
+        s->has_backpressure = true;
+        atomic_fetch_add(&s->db->backpressure, 1);
     }
-    if (s->polling)
+    if (s->is_polling)
         curl_multi_wakeup(s->multi);
-    s->polling = false;
+    s->is_polling = false;
 }
 
 enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_influxdb_write *w, struct kap_error *err)
 {
-    struct kap_influxdb_settings *c = kap_influxdb_find(db, w->cluster, err);
+    struct kap_influxdb_settings *c = kap_influxdb_find_settings(db, w->cluster, err);
     if (!c)
         return KAP_ENOTFOUND;
     struct kap_write_entry *e = KAP_NEW(struct kap_write_entry);
@@ -466,12 +469,12 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
                                    .precision = kap_sym(w->precision),
                                    .consistency = kap_sym(w->consistency),
                                    .range = { w->points, w->first_ns, w->last_ns },
-                                   .since_ns = now(),
-                                   .came_ns = kap_steady_now(&db->clock),
-                                   .create = w->create,
-                                   .more = w->more,
-                                   .shared = w->shared,
-                                   .receipt = kap_completion_ref(w->receipt) };
+                                   .queued_mono_ns = now(),
+                                   .queued_ns = kap_steady_now(&db->clock),
+                                   .creates_database = w->creates_database,
+                                   .has_more = w->has_more,
+                                   .is_shared = w->is_shared,
+                                   .completion = kap_completion_ref(w->completion) };
     kap_write_entry_set_lines(e, w->lines);
     kap_lock(&db->lock);
     struct kap_influxdb_sender *s = find_sender(db, c);
@@ -485,43 +488,43 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
     return kap_influxdb_write(db, w, err); /* the configuration changed in between */
 }
 
-const atomic_uint *kap_influxdb_brake(struct kap_influxdb *db)
+const atomic_uint *kap_influxdb_backpressure(struct kap_influxdb *db)
 {
-    return &db->brakes;
+    return &db->backpressure;
 }
 
-void kap_influxdb_on_room(struct kap_influxdb *db, void (*room)(void *ctx), void *ctx)
+void kap_influxdb_on_capacity(struct kap_influxdb *db, void (*on_capacity)(void *ctx), void *ctx)
 {
-    kap_lock(&db->room_lock);
-    db->room = room;
-    db->room_ctx = ctx;
-    kap_unlock(&db->room_lock);
+    kap_lock(&db->capacity_lock);
+    db->on_capacity = on_capacity;
+    db->on_capacity_ctx = ctx;
+    kap_unlock(&db->capacity_lock);
 }
 
-void kap_influxdb_on_end(struct kap_influxdb *db,
-                         void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx)
+void kap_influxdb_on_write_end(struct kap_influxdb *db,
+                               void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx)
 {
-    db->end = end;
-    db->end_ctx = ctx;
+    db->on_write_end = end;
+    db->on_write_end_ctx = ctx;
 }
 
-static bool is_under_way(const struct kap_influxdb *db, uint64_t last)
+static bool has_unfinished_write(const struct kap_influxdb *db, uint64_t last)
 {
     for (size_t i = 0; i < db->n; i++) {
         const struct kap_influxdb_sender *s = db->senders[i];
-        const uint64_t oldest = KAP_MIN(s->oldest, s->inbox ? s->inbox->number : UINT64_MAX);
-        if (oldest <= last && !s->ended)
+        const uint64_t oldest = KAP_MIN(s->oldest_number, s->inbox ? s->inbox->number : UINT64_MAX);
+        if (oldest <= last && !s->has_ended)
             return true;
     }
     return false;
 }
 
-void kap_influxdb_settle(struct kap_influxdb *db, int64_t timeout_ns)
+void kap_influxdb_await_writes(struct kap_influxdb *db, int64_t timeout_ns)
 {
     const int64_t until_ns = now() + timeout_ns;
     kap_lock(&db->lock);
-    const uint64_t last = db->requests;
-    while (is_under_way(db, last) && !db->stopping && !atomic_load(&db->cancelled) && now() < until_ns) {
+    const uint64_t last = db->write_count;
+    while (has_unfinished_write(db, last) && !db->is_stopping && !atomic_load(&db->is_cancelled) && now() < until_ns) {
         kap_unlock(&db->lock);
         kap_sleep(KAP_MS);
         kap_lock(&db->lock);

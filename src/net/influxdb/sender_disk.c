@@ -11,18 +11,18 @@
 #include <unistd.h>
 
 #define CHECK_NS INT64_C(1000000000)
-#define KEEP_CLOCK_NS (60 * INT64_C(1000000000))
+#define SAVE_CLOCK_NS (60 * INT64_C(1000000000))
 #define SEGMENT_BYTES (16u << 20)
 #define SEGMENT_MIN_BYTES (64u << 10)
-enum { HASH_DIGITS = 16, SHARES = 16 }; /* of the limit: that a segment may have at most */
+enum { HASH_DIGITS = 16, SEGMENTS_PER_LIMIT = 16 }; /* of the limit: that a segment may have at most */
 
 static size_t segment_bytes(const struct kap_influxdb_sender *s)
 {
-    const uint64_t max = s->keeping.max_bytes ? s->keeping.max_bytes / SHARES : SEGMENT_BYTES;
+    const uint64_t max = s->queue_options.max_bytes ? s->queue_options.max_bytes / SEGMENTS_PER_LIMIT : SEGMENT_BYTES;
     return (size_t)KAP_MIN(KAP_MAX(max, (uint64_t)SEGMENT_MIN_BYTES), (uint64_t)SEGMENT_BYTES);
 }
 
-static char *folder_of(const struct kap_influxdb_sender *s, const struct kap_sym *db, const struct kap_sym *rp)
+static char *make_queue_path(const struct kap_influxdb_sender *s, const struct kap_sym *db, const struct kap_sym *rp)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_add(&key, kap_sym_str(db));
@@ -31,52 +31,53 @@ static char *folder_of(const struct kap_influxdb_sender *s, const struct kap_sym
     return kap_asprintf("%s/%s-%016llx", s->db->dir, s->cluster, (unsigned long long)kap_str_hash(kap_buf_str(&key)));
 }
 
-/* The queues that a start finds on disk exist before kap_influxdb_on_end() is called. */
+/* The queues that a start finds on disk exist before kap_influxdb_on_write_end() is called. */
 static void report_end(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
 {
     const struct kap_influxdb *db = ctx;
-    if (db->end)
-        db->end(db->end_ctx, w, ready_ns);
+    if (db->on_write_end)
+        db->on_write_end(db->on_write_end_ctx, w, ready_ns);
 }
 
-struct kap_write_place *kap_influxdb_new_place(struct kap_influxdb_sender *s, const struct kap_sym *db,
-                                               const struct kap_sym *rp)
+struct kap_write_target *kap_influxdb_add_target(struct kap_influxdb_sender *s, const struct kap_sym *db,
+                                                 const struct kap_sym *rp)
 {
-    struct kap_write_place *p = KAP_NEW(struct kap_write_place);
+    struct kap_write_target *p = KAP_NEW(struct kap_write_target);
     p->db = db;
     p->rp = rp;
     p->queue = kap_write_queue_new(kap_str(s->cluster), db, rp);
     kap_write_queue_on_end(p->queue, report_end, s->db);
     p->handle = curl_easy_init();
-    kap_write_queue_pause(p->queue, s->paused);
-    KAP_GROW(s->places, s->cap_places, s->nplaces + 1);
-    return s->places[s->nplaces++] = p;
+    kap_write_queue_pause(p->queue, s->is_paused);
+    KAP_GROW(s->targets, s->cap_targets, s->ntargets + 1);
+    return s->targets[s->ntargets++] = p;
 }
 
 /* False: the folder has something that is not ours to touch. */
-static bool open_folder(const char *dir, size_t bytes, const struct kap_spool_names *names, struct kap_spool **ret)
+static bool open_folder(const char *dir, size_t max_segment_bytes, const struct kap_spool_names *names,
+                        struct kap_spool **ret)
 {
     struct kap_error err;
     *ret = NULL;
-    const enum kap_status st = kap_spool_open(dir, bytes, names, ret, &err);
+    const enum kap_status st = kap_spool_open(dir, max_segment_bytes, names, ret, &err);
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_ERROR, "influxdb", "cannot read the queue of points for InfluxDB", kap_kv_s("err", err.msg));
     return st == KAP_OK || st == KAP_ENOTFOUND;
 }
 
-void kap_influxdb_keep_queue(struct kap_influxdb_sender *s, struct kap_write_place *p)
+void kap_influxdb_attach_spool(struct kap_influxdb_sender *s, struct kap_write_target *p)
 {
-    struct kap_spool *waiting;
-    if (!s->db->dir || !s->keeping.on_disk)
+    struct kap_spool *spool;
+    if (!s->db->dir || !s->queue_options.on_disk)
         return;
-    KAP_AUTO_FREE char *dir = folder_of(s, p->db, p->rp);
+    KAP_AUTO_FREE char *dir = make_queue_path(s, p->db, p->rp);
     const struct kap_spool_folder folder = { dir, segment_bytes(s) };
     const struct kap_spool_names names = { kap_str(s->cluster), kap_sym_str(p->db), kap_sym_str(p->rp) };
-    if (open_folder(dir, folder.segment_bytes, &names, &waiting))
-        kap_write_queue_keep(p->queue, &folder, waiting);
+    if (open_folder(dir, folder.segment_bytes, &names, &spool))
+        kap_write_queue_attach_spool(p->queue, &folder, spool);
 }
 
-static bool is_ours(const struct kap_influxdb_sender *s, const char *name)
+static bool is_own_queue_folder(const struct kap_influxdb_sender *s, const char *name)
 {
     const size_t n = strlen(s->cluster);
     return strlen(name) == n + 1 + HASH_DIGITS && strncmp(name, s->cluster, n) == 0 && name[n] == '-';
@@ -87,21 +88,21 @@ void kap_influxdb_load_queues(struct kap_influxdb_sender *s)
     if (!s->db->dir)
         return;
     KAP_AUTO_FREE char *paused = kap_asprintf("%s/%s.paused", s->db->dir, s->cluster);
-    s->paused = access(paused, F_OK) == 0;
+    s->is_paused = access(paused, F_OK) == 0;
     DIR *d = opendir(s->db->dir);
     int64_t points = 0;
     for (const struct dirent *e; d && (e = readdir(d));) {
-        struct kap_spool *waiting;
-        if (!is_ours(s, e->d_name))
+        struct kap_spool *spool;
+        if (!is_own_queue_folder(s, e->d_name))
             continue;
         KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", s->db->dir, e->d_name);
         const struct kap_spool_folder folder = { dir, segment_bytes(s) };
-        if (!open_folder(dir, folder.segment_bytes, NULL, &waiting) || !waiting)
+        if (!open_folder(dir, folder.segment_bytes, NULL, &spool) || !spool)
             continue;
-        const struct kap_spool_names names = kap_spool_names(waiting);
+        const struct kap_spool_names names = kap_spool_names(spool);
         struct kap_write_queue_stats st;
-        struct kap_write_place *p = kap_influxdb_new_place(s, kap_sym(names.db), kap_sym(names.rp));
-        kap_write_queue_keep(p->queue, &folder, waiting);
+        struct kap_write_target *p = kap_influxdb_add_target(s, kap_sym(names.db), kap_sym(names.rp));
+        kap_write_queue_attach_spool(p->queue, &folder, spool);
         kap_write_queue_stats(p->queue, &st);
         points += st.points;
     }
@@ -114,70 +115,71 @@ void kap_influxdb_load_queues(struct kap_influxdb_sender *s)
 
 /* --- limits --- */
 
-enum fullness { HAS_ROOM, OVER_LIMIT, DISK_IS_SHORT };
+enum disk_state { DISK_HAS_SPACE, OVER_LIMIT, DISK_IS_SHORT };
 
-static enum fullness look_at_disk(const struct kap_influxdb_sender *s, struct kap_write_queue **ret_largest,
-                                  size_t *ret_memory)
+static enum disk_state measure_disk(const struct kap_influxdb_sender *s, struct kap_write_queue **ret_largest,
+                                    size_t *ret_memory)
 {
     uint64_t sum = 0, most = 0;
     struct statvfs fs;
     *ret_memory = 0;
     *ret_largest = NULL;
-    for (size_t i = 0; i < s->nplaces; i++) {
+    for (size_t i = 0; i < s->ntargets; i++) {
         struct kap_write_queue_stats st;
-        kap_write_queue_stats(s->places[i]->queue, &st);
-        sum += st.disk;
-        *ret_memory += st.memory;
-        if (st.disk > most) {
-            most = st.disk;
-            *ret_largest = s->places[i]->queue;
+        kap_write_queue_stats(s->targets[i]->queue, &st);
+        sum += st.disk_bytes;
+        *ret_memory += st.memory_bytes;
+        if (st.disk_bytes > most) {
+            most = st.disk_bytes;
+            *ret_largest = s->targets[i]->queue;
         }
     }
-    if (s->keeping.max_bytes && sum > s->keeping.max_bytes)
+    if (s->queue_options.max_bytes && sum > s->queue_options.max_bytes)
         return OVER_LIMIT;
-    const bool short_of = statvfs(s->db->dir, &fs) == 0 && fs.f_bavail * fs.f_frsize < s->db->min_free_bytes;
-    return short_of ? DISK_IS_SHORT : HAS_ROOM;
+    const bool is_short = statvfs(s->db->dir, &fs) == 0 && fs.f_bavail * fs.f_frsize < s->db->min_free_bytes;
+    return is_short ? DISK_IS_SHORT : DISK_HAS_SPACE;
 }
 
 /* An InfluxDB that accepts data gets all points: writers wait. For one that does not, the oldest points are
  * dropped, in the largest queue. If other programs have filled the disk, points are dropped only to make room for
  * newer ones. */
-static void check_disk(struct kap_influxdb_sender *s, bool taking)
+static void enforce_disk_limits(struct kap_influxdb_sender *s, bool is_accepting)
 {
     struct kap_write_queue *largest;
-    enum fullness fullness;
+    enum disk_state state;
     size_t memory;
-    if (s->keeping.max_age_ns > 0)
-        for (size_t i = 0; i < s->nplaces; i++)
-            (void)kap_write_queue_expire(s->places[i]->queue, kap_steady_now(&s->db->clock) - s->keeping.max_age_ns,
+    if (s->queue_options.max_age_ns > 0)
+        for (size_t i = 0; i < s->ntargets; i++)
+            (void)kap_write_queue_expire(s->targets[i]->queue,
+                                         kap_steady_now(&s->db->clock) - s->queue_options.max_age_ns,
                                          "they have waited for longer than queue-max-age");
-    while ((fullness = look_at_disk(s, &largest, &memory)) == OVER_LIMIT && !taking)
+    while ((state = measure_disk(s, &largest, &memory)) == OVER_LIMIT && !is_accepting)
         if (!largest || !kap_write_queue_drop_segment(largest, "more than queue-max-size waits"))
             break;
-    s->full = fullness != HAS_ROOM;
-    if (fullness == DISK_IS_SHORT && !taking && largest && memory > KAP_INFLUXDB_QUEUE_BYTES / 2)
-        s->full = !kap_write_queue_drop_segment(largest, "the disk has less room than min-free");
+    s->is_disk_full = state != DISK_HAS_SPACE;
+    if (state == DISK_IS_SHORT && !is_accepting && largest && memory > KAP_INFLUXDB_QUEUE_BYTES / 2)
+        s->is_disk_full = !kap_write_queue_drop_segment(largest, "the disk has less room than min-free");
 }
 
 /* After a restart of the system what waits is as much older as the wall clock has gone on since. */
-static void keep_clock(struct kap_influxdb *db, int64_t now_ns)
+static void save_clock(struct kap_influxdb *db, int64_t now_ns)
 {
-    int64_t kept_ns = atomic_load(&db->clock_kept_ns);
-    if (now_ns - kept_ns >= KEEP_CLOCK_NS && atomic_compare_exchange_strong(&db->clock_kept_ns, &kept_ns, now_ns))
-        (void)kap_steady_keep(&db->clock, db->dir);
+    int64_t saved_ns = atomic_load(&db->clock_saved_ns);
+    if (now_ns - saved_ns >= SAVE_CLOCK_NS && atomic_compare_exchange_strong(&db->clock_saved_ns, &saved_ns, now_ns))
+        (void)kap_steady_save(&db->clock, db->dir);
 }
 
-bool kap_influxdb_tick_queues(struct kap_influxdb_sender *s, int64_t now_ns, bool taking)
+bool kap_influxdb_tick_queues(struct kap_influxdb_sender *s, int64_t now_ns, bool is_accepting)
 {
-    bool soon = false;
+    bool needs_tick = false;
     if (!s->db->dir)
         return false;
-    if (now_ns - s->checked_ns >= CHECK_NS) {
-        s->checked_ns = now_ns;
-        check_disk(s, taking);
-        keep_clock(s->db, now_ns);
+    if (now_ns - s->disk_checked_ns >= CHECK_NS) {
+        s->disk_checked_ns = now_ns;
+        enforce_disk_limits(s, is_accepting);
+        save_clock(s->db, now_ns);
     }
-    for (size_t i = 0; i < s->nplaces; i++)
-        soon = kap_write_queue_tick(s->places[i]->queue, now_ns, !s->full) || soon;
-    return soon;
+    for (size_t i = 0; i < s->ntargets; i++)
+        needs_tick = kap_write_queue_tick(s->targets[i]->queue, now_ns, !s->is_disk_full) || needs_tick;
+    return needs_tick;
 }

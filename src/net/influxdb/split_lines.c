@@ -4,29 +4,29 @@
 #include "base/number.h"
 
 /* With its newline. */
-static size_t first_line(struct kap_str s)
+static size_t measure_first_line(struct kap_str s)
 {
-    bool fields = false, quoted = false; /* quotes mean nothing before the first space */
+    bool is_in_fields = false, is_quoted = false; /* quotes mean nothing before the first space */
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] == '\\')
             i++;
         else if (s.p[i] == ' ')
-            fields = true;
-        else if (s.p[i] == '"' && fields)
-            quoted = !quoted;
-        else if (s.p[i] == '\n' && !quoted)
+            is_in_fields = true;
+        else if (s.p[i] == '"' && is_in_fields)
+            is_quoted = !is_quoted;
+        else if (s.p[i] == '\n' && !is_quoted)
             return i + 1;
     }
     return s.n;
 }
 
-size_t kap_cut_lines(struct kap_str lines, size_t most, int64_t *ret_lines)
+size_t kap_cut_lines(struct kap_str lines, size_t max_bytes, int64_t *ret_lines)
 {
     size_t end = 0;
     *ret_lines = 0;
     while (end < lines.n) {
-        const size_t line = first_line(kap_strn(lines.p + end, lines.n - end));
-        if (end && end + line > most)
+        const size_t line = measure_first_line(kap_strn(lines.p + end, lines.n - end));
+        if (end && end + line > max_bytes)
             break;
         end += line;
         ++*ret_lines;
@@ -36,7 +36,7 @@ size_t kap_cut_lines(struct kap_str lines, size_t most, int64_t *ret_lines)
 
 struct kap_str kap_take_line(struct kap_str *lines)
 {
-    const struct kap_str line = kap_strn(lines->p, first_line(*lines));
+    const struct kap_str line = kap_strn(lines->p, measure_first_line(*lines));
     *lines = kap_strn(lines->p + line.n, lines->n - line.n);
     return line;
 }

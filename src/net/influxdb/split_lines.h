@@ -5,7 +5,7 @@
 #include "base/buf.h"
 
 /* The bytes of the first lines that together have at most `most`, at least of one line. *ret_lines: how many they are. */
-size_t kap_cut_lines(struct kap_str lines, size_t most, int64_t *ret_lines);
+size_t kap_cut_lines(struct kap_str lines, size_t max_bytes, int64_t *ret_lines);
 /* Removes the first line, and returns it with its newline. */
 struct kap_str kap_take_line(struct kap_str *lines);
 /* Appends lines whose times have that precision, with their times in nanoseconds. */

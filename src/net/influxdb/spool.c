@@ -12,20 +12,20 @@
 #include <unistd.h>
 
 #define MAGIC "kapqueue"
-enum { VERSION = 1, HEAD = 20, SUMMARY = 32, POSITION = 36, KEEP_BYTES = 1 << 20 };
+enum { VERSION = 1, HEADER_BYTES = 20, SUMMARY_BYTES = 32, POSITION_BYTES = 36, KEEP_BYTES = 1 << 20 };
 
 struct kap_spool {
     struct kap_seglog log; /* Its items are points; -1: they are not counted yet. */
     struct kap_seglog_walk walk;
     char *cluster, *db, *rp;
-    int position; /* a descriptor; -1: closed */
-    uint64_t turn;
-    struct kap_seglog_place head;
+    int position_fd; /* a descriptor; -1: closed */
+    uint64_t position_seq;
+    struct kap_seglog_position head;
 };
 
 /* --- segments --- */
 
-static int64_t came_ns(const struct kap_segment *g)
+static int64_t get_oldest_ns(const struct kap_segment *g)
 {
     return kap_segment_is_empty(g) ? 0 : g->oldest_ns;
 }
@@ -38,7 +38,7 @@ static void put_text(struct kap_buf *b, const char *text)
     kap_buf_addn(b, text, n);
 }
 
-static void write_head(void *spool, struct kap_buf *out)
+static void write_header(void *spool, struct kap_buf *out)
 {
     const struct kap_spool *s = spool;
     KAP_AUTO_BUF struct kap_buf rest = { 0 };
@@ -46,26 +46,26 @@ static void write_head(void *spool, struct kap_buf *out)
     kap_add_le64(&rest, before->number);
     kap_add_le64(&rest, before->bytes);
     kap_add_le64(&rest, (uint64_t)before->items);
-    kap_add_le64(&rest, (uint64_t)came_ns(before));
+    kap_add_le64(&rest, (uint64_t)get_oldest_ns(before));
     put_text(&rest, s->cluster);
     put_text(&rest, s->db);
     put_text(&rest, s->rp);
     kap_buf_adds(out, MAGIC);
     kap_add_le32(out, VERSION);
     kap_add_le32(out, (uint32_t)rest.n);
-    kap_add_le32(out, kap_spool_sum(kap_buf_str(&rest)));
+    kap_add_le32(out, kap_spool_checksum(kap_buf_str(&rest)));
     kap_buf_add(out, kap_buf_str(&rest));
 }
 
-enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_seglog_place *ret_at,
-                                 struct kap_error *err)
+enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r,
+                                 struct kap_seglog_position *ret_at, struct kap_error *err)
 {
     kap_buf_reset(&s->log.writing); /* The caller keeps a record that the disk has not taken. */
     kap_spool_record_write(&s->log.writing, r);
     const size_t bytes = s->log.writing.n;
     KAP_TRY(kap_seglog_write(&s->log, err));
-    const struct kap_seglog_place tail = kap_spool_tail(s);
-    *ret_at = (struct kap_seglog_place){ tail.segment, tail.offset - bytes, tail.items - r->points };
+    const struct kap_seglog_position tail = kap_spool_tail(s);
+    *ret_at = (struct kap_seglog_position){ tail.segment, tail.offset - bytes, tail.items - r->points };
     return KAP_OK;
 }
 
@@ -77,21 +77,23 @@ void kap_spool_sync(struct kap_spool *s)
 /* --- reading --- */
 
 /* The head of the segment that is being read; empty: it is damaged. */
-static struct kap_str read_head(struct kap_segment_reader *in)
+static struct kap_str read_header(struct kap_segment_reader *in)
 {
-    struct kap_str head = kap_segment_bytes(in, 0, HEAD);
-    const size_t rest = head.n == HEAD && kap_str_has_prefix(head, KAP_STR(MAGIC)) ? kap_le32_at(head.p + 12) : 0;
-    if (rest < SUMMARY + 6 || rest > SUMMARY + 3 * (2 + UINT16_MAX))
+    struct kap_str header = kap_segment_bytes(in, 0, HEADER_BYTES);
+    const size_t rest = header.n == HEADER_BYTES && kap_str_has_prefix(header, KAP_STR(MAGIC))
+                            ? kap_le32_at(header.p + 12)
+                            : 0;
+    if (rest < SUMMARY_BYTES + 6 || rest > SUMMARY_BYTES + 3 * (2 + UINT16_MAX))
         return KAP_STR("");
-    head = kap_segment_bytes(in, 0, HEAD + rest);
-    const bool is_whole = head.n == HEAD + rest &&
-                          kap_spool_sum(kap_strn(head.p + HEAD, rest)) == kap_le32_at(head.p + 16);
-    return is_whole ? head : KAP_STR("");
+    header = kap_segment_bytes(in, 0, HEADER_BYTES + rest);
+    const bool is_whole = header.n == HEADER_BYTES + rest &&
+                          kap_spool_checksum(kap_strn(header.p + HEADER_BYTES, rest)) == kap_le32_at(header.p + 16);
+    return is_whole ? header : KAP_STR("");
 }
 
-static size_t head_bytes(struct kap_segment_reader *in)
+static size_t measure_header(struct kap_segment_reader *in)
 {
-    return read_head(in).n;
+    return read_header(in).n;
 }
 
 static bool is_intact(struct kap_str record)
@@ -103,14 +105,14 @@ static const struct kap_segment_format format = {
     .suffix = ".seg",
     .is_hex = true,
     .first_line = "",
-    .head_bytes = head_bytes,
+    .head_bytes = measure_header,
     .record_head_bytes = KAP_SPOOL_RECORD_FIXED,
     .describe = kap_spool_record_describe,
     .is_intact = is_intact,
 };
 
-bool kap_spool_read(struct kap_spool *s, struct kap_seglog_place *at, struct kap_seglog_place end, struct kap_buf *text,
-                    struct kap_spool_record *ret)
+bool kap_spool_read(struct kap_spool *s, struct kap_seglog_position *at, struct kap_seglog_position end,
+                    struct kap_buf *text, struct kap_spool_record *ret)
 {
     struct kap_segment_record r;
     for (size_t i = 0; i < s->log.n; i++) {
@@ -125,37 +127,38 @@ bool kap_spool_read(struct kap_spool *s, struct kap_seglog_place *at, struct kap
 
 /* --- the position --- */
 
-struct kap_seglog_place kap_spool_head(const struct kap_spool *s)
+struct kap_seglog_position kap_spool_head(const struct kap_spool *s)
 {
     return s->head;
 }
 
-struct kap_seglog_place kap_spool_tail(const struct kap_spool *s)
+struct kap_seglog_position kap_spool_tail(const struct kap_spool *s)
 {
     return kap_seglog_tail(&s->log);
 }
 
-struct kap_seglog_place kap_spool_second(const struct kap_spool *s)
+struct kap_seglog_position kap_spool_second_segment(const struct kap_spool *s)
 {
     if (s->log.n < 2)
         return kap_spool_tail(s);
-    return (struct kap_seglog_place){ .segment = s->log.v[1].number };
+    return (struct kap_seglog_position){ .segment = s->log.v[1].number };
 }
 
 static void save_position(struct kap_spool *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    if (s->position < 0) {
+    if (s->position_fd < 0) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->log.folder);
-        s->position = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        s->position_fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     }
-    kap_add_le64(&b, ++s->turn);
+    kap_add_le64(&b, ++s->position_seq);
     kap_add_le64(&b, s->head.segment);
     kap_add_le64(&b, s->head.offset);
     kap_add_le64(&b, (uint64_t)s->head.items);
-    kap_add_le32(&b, kap_spool_sum(kap_buf_str(&b)));
-    if (s->position >= 0 && pwrite(s->position, b.p, b.n, (off_t)(s->turn % 2 * POSITION)) != (ssize_t)b.n)
-        kap_close(&s->position); /* points may be sent a second time */
+    kap_add_le32(&b, kap_spool_checksum(kap_buf_str(&b)));
+    if (s->position_fd >= 0 &&
+        pwrite(s->position_fd, b.p, b.n, (off_t)(s->position_seq % 2 * POSITION_BYTES)) != (ssize_t)b.n)
+        kap_close(&s->position_fd); /* points may be sent a second time */
 }
 
 static void load_position(struct kap_spool *s)
@@ -164,34 +167,34 @@ static void load_position(struct kap_spool *s)
     KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->log.folder);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     for (int i = 0; fd >= 0 && i < 2; i++) {
-        if (!kap_read_at(fd, (uint64_t)i * POSITION, POSITION, &b) || b.n < POSITION ||
-            kap_spool_sum(kap_strn(b.p, POSITION - 4)) != kap_le32_at(b.p + POSITION - 4) ||
-            kap_le64_at(b.p) <= s->turn)
+        if (!kap_read_at(fd, (uint64_t)i * POSITION_BYTES, POSITION_BYTES, &b) || b.n < POSITION_BYTES ||
+            kap_spool_checksum(kap_strn(b.p, POSITION_BYTES - 4)) != kap_le32_at(b.p + POSITION_BYTES - 4) ||
+            kap_le64_at(b.p) <= s->position_seq)
             continue;
-        s->turn = kap_le64_at(b.p);
-        s->head = (struct kap_seglog_place){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
-                                             (int64_t)kap_le64_at(b.p + 24) };
+        s->position_seq = kap_le64_at(b.p);
+        s->head = (struct kap_seglog_position){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
+                                                (int64_t)kap_le64_at(b.p + 24) };
     }
     kap_close(&fd);
 }
 
-static void delete_first(struct kap_spool *s)
+static void delete_first_segment(struct kap_spool *s)
 {
     if (s->walk.in.number == s->log.v[0].number) /* A deleted file takes disk space while it is open. */
         kap_segment_close(&s->walk.in);
     kap_seglog_drop(&s->log, 0);
 }
 
-void kap_spool_done(struct kap_spool *s, struct kap_seglog_place until)
+void kap_spool_release(struct kap_spool *s, struct kap_seglog_position until)
 {
-    if (kap_seglog_place_cmp(until, s->head) <= 0)
+    if (kap_seglog_position_cmp(until, s->head) <= 0)
         return;
     s->head = until;
     while (s->log.n && s->log.v[0].number < until.segment)
-        delete_first(s);
-    const struct kap_seglog_place tail = kap_spool_tail(s);
-    if (s->log.n == 1 && s->log.v[0].bytes > KEEP_BYTES && kap_seglog_place_cmp(until, tail) >= 0) {
-        delete_first(s);
+        delete_first_segment(s);
+    const struct kap_seglog_position tail = kap_spool_tail(s);
+    if (s->log.n == 1 && s->log.v[0].bytes > KEEP_BYTES && kap_seglog_position_cmp(until, tail) >= 0) {
+        delete_first_segment(s);
         s->head = kap_spool_tail(s);
     }
     save_position(s);
@@ -203,13 +206,13 @@ static struct kap_spool *new_spool(const char *dir, size_t segment_bytes)
 {
     struct kap_spool *s = KAP_NEW(struct kap_spool);
     const struct kap_seglog_options opts = { .format = &format,
-                                             .most_bytes = UINT64_MAX, /* The queue decides which points it gives up. */
+                                             .max_bytes = UINT64_MAX, /* The queue decides which points it gives up. */
                                              .segment_bytes = segment_bytes,
                                              .syncs_full_segments = true,
-                                             .heads = write_head,
+                                             .write_head = write_header,
                                              .ctx = s };
     kap_seglog_init(&s->log, dir, &opts);
-    s->position = -1;
+    s->position_fd = -1;
     return s;
 }
 
@@ -236,7 +239,7 @@ void kap_spool_close(struct kap_spool *s)
         return;
     kap_seglog_done(&s->log);
     kap_segment_close(&s->walk.in);
-    kap_close(&s->position);
+    kap_close(&s->position_fd);
     kap_free(s->cluster);
     kap_free(s->db);
     kap_free(s->rp);
@@ -247,30 +250,31 @@ static char *take_text(const char **at, const char *end)
 {
     if (end - *at < 2)
         return kap_strdup("");
-    const size_t says = (unsigned char)(*at)[0] + ((size_t)(unsigned char)(*at)[1] << 8);
-    const size_t n = KAP_MIN(says, (size_t)(end - *at - 2));
+    const size_t stored_length = (unsigned char)(*at)[0] + ((size_t)(unsigned char)(*at)[1] << 8);
+    const size_t n = KAP_MIN(stored_length, (size_t)(end - *at - 2));
     char *text = kap_strndup(*at + 2, n);
     *at += 2 + n;
     return text;
 }
 
 /* What the head of segment i says of the queue, and of the segment before. */
-static enum kap_status take_head(struct kap_spool *s, size_t i, struct kap_error *err)
+static enum kap_status load_header(struct kap_spool *s, size_t i, struct kap_error *err)
 {
     s->log.v[i].items = -1;
     if (!kap_seglog_read(&s->log, &s->log.v[i], 0, &s->walk.in))
         return KAP_OK;
-    struct kap_str head = kap_segment_bytes(&s->walk.in, 0, HEAD);
-    if (head.n == HEAD && kap_str_has_prefix(head, KAP_STR(MAGIC)) && kap_le32_at(head.p + 8) > VERSION)
+    struct kap_str header = kap_segment_bytes(&s->walk.in, 0, HEADER_BYTES);
+    if (header.n == HEADER_BYTES && kap_str_has_prefix(header, KAP_STR(MAGIC)) && kap_le32_at(header.p + 8) > VERSION)
         return kap_fail(err, KAP_EINVAL, "%s is of a later version of Kapacitor, and is left alone", s->log.folder);
-    head = read_head(&s->walk.in);
-    if (head.n == 0)
+    header = read_header(&s->walk.in);
+    if (header.n == 0)
         return KAP_OK; /* damaged: its records may be good */
-    const char *at = head.p + HEAD + SUMMARY, *end = head.p + head.n;
+    const char *at = header.p + HEADER_BYTES + SUMMARY_BYTES, *end = header.p + header.n;
     struct kap_segment *before = i ? &s->log.v[i - 1] : NULL;
-    if (before && before->number == kap_le64_at(head.p + HEAD) && before->bytes == kap_le64_at(head.p + HEAD + 8)) {
-        before->items = (int64_t)kap_le64_at(head.p + HEAD + 16);
-        before->oldest_ns = before->newest_ns = (int64_t)kap_le64_at(head.p + HEAD + 24);
+    if (before && before->number == kap_le64_at(header.p + HEADER_BYTES) &&
+        before->bytes == kap_le64_at(header.p + HEADER_BYTES + 8)) {
+        before->items = (int64_t)kap_le64_at(header.p + HEADER_BYTES + 16);
+        before->oldest_ns = before->newest_ns = (int64_t)kap_le64_at(header.p + HEADER_BYTES + 24);
     }
     if (!s->cluster) {
         s->cluster = take_text(&at, end);
@@ -293,23 +297,23 @@ static void count_points(struct kap_spool *s, struct kap_segment *g)
 }
 
 /* A segment that ended within its head: the disk was full, or the server was killed. Nothing is lost with it. */
-static void drop_empty(struct kap_spool *s)
+static void delete_truncated_segments(struct kap_spool *s)
 {
     for (size_t i = s->log.n; i-- > 0;)
-        if (s->log.v[i].bytes < HEAD + SUMMARY + 6)
+        if (s->log.v[i].bytes < HEADER_BYTES + SUMMARY_BYTES + 6)
             kap_seglog_drop(&s->log, i);
 }
 
-static enum kap_status open_dir(const char *dir, size_t segment_bytes, const struct kap_spool_names *names, bool looks,
-                                struct kap_spool **ret, struct kap_error *err)
+static enum kap_status open_dir(const char *dir, size_t segment_bytes, const struct kap_spool_names *names,
+                                bool is_read_only, struct kap_spool **ret, struct kap_error *err)
 {
     struct kap_spool *s = new_spool(dir, segment_bytes);
     (void)kap_seglog_list(&s->log, NULL);
-    if (!looks)
-        drop_empty(s);
+    if (!is_read_only)
+        delete_truncated_segments(s);
     enum kap_status st = s->log.n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "%s: there is nothing", dir);
     for (size_t i = 0; st == KAP_OK && i < s->log.n; i++)
-        st = take_head(s, i, err);
+        st = load_header(s, i, err);
     if (st == KAP_OK && !s->cluster && names)
         set_names(s, names);
     if (st == KAP_OK && !s->cluster)
@@ -318,17 +322,17 @@ static enum kap_status open_dir(const char *dir, size_t segment_bytes, const str
         kap_spool_close(s);
         return st;
     }
-    for (size_t i = 0; i < s->log.n && !looks; i++)
+    for (size_t i = 0; i < s->log.n && !is_read_only; i++)
         if (s->log.v[i].items < 0)
             count_points(s, &s->log.v[i]);
     load_position(s);
-    while (s->log.n && s->log.v[0].number < s->head.segment && !looks)
-        delete_first(s); /* the end came between the position and this */
+    while (s->log.n && s->log.v[0].number < s->head.segment && !is_read_only)
+        delete_first_segment(s); /* the end came between the position and this */
     s->log.last_number = KAP_MAX(s->log.last_number, s->head.segment);
     if (s->log.n == 0)
         s->head = kap_spool_tail(s);
     else if (s->head.segment < s->log.v[0].number)
-        s->head = (struct kap_seglog_place){ .segment = s->log.v[0].number };
+        s->head = (struct kap_seglog_position){ .segment = s->log.v[0].number };
     *ret = s;
     return KAP_OK;
 }
@@ -339,7 +343,7 @@ enum kap_status kap_spool_open(const char *dir, size_t segment_bytes, const stru
     return open_dir(dir, segment_bytes, names, false, ret, err);
 }
 
-enum kap_status kap_spool_look(const char *dir, struct kap_spool **ret, struct kap_error *err)
+enum kap_status kap_spool_open_read_only(const char *dir, struct kap_spool **ret, struct kap_error *err)
 {
     return open_dir(dir, 0, NULL, true, ret, err);
 }
@@ -351,10 +355,10 @@ struct kap_spool_names kap_spool_names(const struct kap_spool *s)
 
 void kap_spool_stats(const struct kap_spool *s, struct kap_spool_stats *ret)
 {
-    *ret = (struct kap_spool_stats){ .bytes = kap_seglog_bytes(&s->log), .damaged = s->walk.damaged };
+    *ret = (struct kap_spool_stats){ .bytes = kap_seglog_bytes(&s->log), .damaged_bytes = s->walk.damaged };
     for (size_t i = 0; i < s->log.n; i++)
         ret->points += s->log.v[i].items;
     if (s->log.n && s->log.v[0].number == s->head.segment)
         ret->points -= s->head.items;
-    ret->came_ns = ret->points > 0 ? came_ns(&s->log.v[0]) : 0;
+    ret->oldest_ns = ret->points > 0 ? get_oldest_ns(&s->log.v[0]) : 0;
 }

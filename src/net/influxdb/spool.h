@@ -29,28 +29,28 @@ struct kap_spool *kap_spool_new(const char *dir, const struct kap_spool_names *n
 enum kap_status kap_spool_open(const char *dir, size_t segment_bytes, const struct kap_spool_names *names,
                                struct kap_spool **ret, struct kap_error *err);
 /* The same for one who only reads, while another process or thread works with it. */
-enum kap_status kap_spool_look(const char *dir, struct kap_spool **ret, struct kap_error *err);
+enum kap_status kap_spool_open_read_only(const char *dir, struct kap_spool **ret, struct kap_error *err);
 void kap_spool_close(struct kap_spool *s); /* NULL is fine */
 struct kap_spool_names kap_spool_names(const struct kap_spool *s);
 
-enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_seglog_place *ret_at,
-                                 struct kap_error *err);
+enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r,
+                                 struct kap_seglog_position *ret_at, struct kap_error *err);
 void kap_spool_sync(struct kap_spool *s); /* survives a power cut; without it, the end of the process */
 
-struct kap_seglog_place kap_spool_head(const struct kap_spool *s); /* the first that is needed */
-struct kap_seglog_place kap_spool_tail(const struct kap_spool *s); /* behind the last one */
+struct kap_seglog_position kap_spool_head(const struct kap_spool *s); /* the first that is needed */
+struct kap_seglog_position kap_spool_tail(const struct kap_spool *s); /* behind the last one */
 /* The record at a place, which moves behind it; false: there is none up to `end`. `text` holds it. */
-bool kap_spool_read(struct kap_spool *s, struct kap_seglog_place *at, struct kap_seglog_place end, struct kap_buf *text,
-                    struct kap_spool_record *ret);
+bool kap_spool_read(struct kap_spool *s, struct kap_seglog_position *at, struct kap_seglog_position end,
+                    struct kap_buf *text, struct kap_spool_record *ret);
 /* Nothing before `until` is needed any more; kept durable as what is appended is. */
-void kap_spool_done(struct kap_spool *s, struct kap_seglog_place until);
+void kap_spool_release(struct kap_spool *s, struct kap_seglog_position until);
 /* Where the segment after the first one begins; the tail when there is none. */
-struct kap_seglog_place kap_spool_second(const struct kap_spool *s);
+struct kap_seglog_position kap_spool_second_segment(const struct kap_spool *s);
 
 struct kap_spool_stats {
-    int64_t points, came_ns; /* waiting; when the first segment's oldest record came, 0: nothing waits */
-    uint64_t bytes;          /* on disk */
-    uint64_t damaged;        /* bytes that were passed over */
+    int64_t points, oldest_ns; /* waiting; when the first segment's oldest record came, 0: nothing waits */
+    uint64_t bytes;            /* on disk */
+    uint64_t damaged_bytes;    /* bytes that were passed over */
 };
 void kap_spool_stats(const struct kap_spool *s, struct kap_spool_stats *ret);
 

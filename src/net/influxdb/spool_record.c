@@ -7,20 +7,20 @@
 
 #define MAGIC "kqr1"
 
-uint32_t kap_spool_sum(struct kap_str s)
+uint32_t kap_spool_checksum(struct kap_str s)
 {
     return crc32_gzip_refl(0, (const unsigned char *)s.p, s.n);
 }
 
-static struct kap_str short_text(struct kap_str s)
+static struct kap_str truncate_text(struct kap_str s)
 {
     return kap_strn(s.p, KAP_MIN(s.n, (size_t)UINT8_MAX));
 }
 
 void kap_spool_record_write(struct kap_buf *out, const struct kap_spool_record *r)
 {
-    const struct kap_str precision = short_text(r->precision), consistency = short_text(r->consistency),
-                         note = short_text(r->note);
+    const struct kap_str precision = truncate_text(r->precision), consistency = truncate_text(r->consistency),
+                         note = truncate_text(r->note);
     const size_t start = out->n;
     kap_buf_adds(out, MAGIC);
     kap_add_le64(out, 0);
@@ -28,18 +28,18 @@ void kap_spool_record_write(struct kap_buf *out, const struct kap_spool_record *
     kap_add_le32(out, r->raw_bytes);
     kap_add_le64(out, (uint64_t)r->first_ns);
     kap_add_le64(out, (uint64_t)r->last_ns);
-    kap_add_le64(out, (uint64_t)r->came_ns);
-    kap_buf_addc(out, (char)r->create);
+    kap_add_le64(out, (uint64_t)r->queued_ns);
+    kap_buf_addc(out, (char)r->creates_database);
     kap_buf_addc(out, (char)precision.n);
     kap_buf_addc(out, (char)consistency.n);
     kap_buf_addc(out, (char)note.n);
     kap_buf_add(out, precision);
     kap_buf_add(out, consistency);
     kap_buf_add(out, note);
-    kap_buf_add(out, r->packed);
+    kap_buf_add(out, r->gzipped);
     const struct kap_str rest = kap_strn(out->p + start + KAP_SPOOL_RECORD_HEAD,
                                          out->n - start - KAP_SPOOL_RECORD_HEAD);
-    const uint32_t head[2] = { htole32((uint32_t)rest.n), htole32(kap_spool_sum(rest)) };
+    const uint32_t head[2] = { htole32((uint32_t)rest.n), htole32(kap_spool_checksum(rest)) };
     memcpy(out->p + start + 4, head, sizeof head);
 }
 
@@ -58,7 +58,7 @@ bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret)
     const size_t bytes = kap_spool_record_bytes(text);
     if (bytes == 0 || bytes > text.n ||
         kap_le32_at(text.p + 8) !=
-            kap_spool_sum(kap_strn(text.p + KAP_SPOOL_RECORD_HEAD, bytes - KAP_SPOOL_RECORD_HEAD)))
+            kap_spool_checksum(kap_strn(text.p + KAP_SPOOL_RECORD_HEAD, bytes - KAP_SPOOL_RECORD_HEAD)))
         return false;
     const unsigned char *sizes = (const unsigned char *)text.p + 45;
     struct kap_reader rest = { .in = kap_strn(text.p + KAP_SPOOL_RECORD_FIXED, bytes - KAP_SPOOL_RECORD_FIXED) };
@@ -66,12 +66,12 @@ bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret)
                                       .raw_bytes = kap_le32_at(text.p + 16),
                                       .first_ns = (int64_t)kap_le64_at(text.p + 20),
                                       .last_ns = (int64_t)kap_le64_at(text.p + 28),
-                                      .came_ns = (int64_t)kap_le64_at(text.p + 36),
-                                      .create = text.p[44] & 1 };
+                                      .queued_ns = (int64_t)kap_le64_at(text.p + 36),
+                                      .creates_database = text.p[44] & 1 };
     ret->precision = kap_get_raw(&rest, sizes[0], "precision");
     ret->consistency = kap_get_raw(&rest, sizes[1], "consistency");
     ret->note = kap_get_raw(&rest, sizes[2], "note");
-    ret->packed = rest.in;
+    ret->gzipped = rest.in;
     return !rest.bad;
 }
 

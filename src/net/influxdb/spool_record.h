@@ -20,9 +20,9 @@ enum { KAP_SPOOL_RECORD_HEAD = 12, KAP_SPOOL_RECORD_FIXED = 48, KAP_SPOOL_RECORD
 
 struct kap_spool_record {
     uint32_t points, raw_bytes;
-    int64_t first_ns, last_ns, came_ns;
-    bool create;
-    struct kap_str precision, consistency, note, packed;
+    int64_t first_ns, last_ns, queued_ns;
+    bool creates_database;
+    struct kap_str precision, consistency, note, gzipped;
 };
 
 void kap_spool_record_write(struct kap_buf *out, const struct kap_spool_record *r); /* texts are cut to 255 bytes */
@@ -32,6 +32,6 @@ size_t kap_spool_record_bytes(struct kap_str text);
 bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret);
 struct kap_segment_record kap_spool_record_describe(const char *fixed); /* from its first 48 bytes */
 
-uint32_t kap_spool_sum(struct kap_str s); /* the checksum of this format */
+uint32_t kap_spool_checksum(struct kap_str s); /* the checksum of this format */
 
 #endif

@@ -4,20 +4,20 @@
 #include "base/completion.h"
 #include "base/lock.h"
 
-#define REPORTS_NS (5 * INT64_C(1000000000))     /* the writing member reports points within this time */
-#define REMEMBERED_NS (60 * INT64_C(1000000000)) /* that points arrived, at least */
+#define REPORT_VALID_NS (5 * INT64_C(1000000000)) /* the writing member reports points within this time */
+#define REMEMBERED_NS (60 * INT64_C(1000000000))  /* that points arrived, at least */
 
-struct piece { /* of a request */
-    struct piece *next;
+struct buffered_write { /* of a request */
+    struct buffered_write *next;
     struct kap_influxdb_write w; /* its texts are in `text` */
     struct kap_buf text;
     struct kap_str task;
-    int64_t until_ns, arrived; /* arrived: of its points, in the end */
-    int64_t doubted_until_ns;  /* 0: its points are trusted */
+    int64_t until_ns, reported_points; /* arrived: of its points, in the end */
+    int64_t doubted_until_ns;          /* 0: its points are trusted */
 };
 
-struct tally { /* how many equal points arrived; open addressing, a hash is never 0 */
-    struct count {
+struct hash_counts { /* how many equal points arrived; open addressing, a hash is never 0 */
+    struct hash_count {
         uint64_t hash;
         uint32_t n;
     } * v;
@@ -27,16 +27,16 @@ struct tally { /* how many equal points arrived; open addressing, a hash is neve
 struct kap_standby {
     struct kap_standby_options opts;
     kap_mutex lock; /* all below */
-    struct piece *first, **end;
+    struct buffered_write *first, **end;
     size_t bytes;
-    struct tally arrived, before; /* the latest, and those of the time before */
-    int64_t turned_ns;
-    int64_t late_ns, told_ns; /* of the latest word, and when it came */
+    struct hash_counts reports, old_reports; /* the latest, and those of the time before */
+    int64_t rotated_ns;
+    int64_t late_ns, reported_ns; /* of the latest word, and when it came */
 };
 
 /* --- what arrived --- */
 
-static struct count *place_of(const struct tally *t, uint64_t hash)
+static struct hash_count *find_slot(const struct hash_counts *t, uint64_t hash)
 {
     size_t i = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15)) & (t->cap - 1);
     while (t->v[i].hash && t->v[i].hash != hash)
@@ -44,37 +44,37 @@ static struct count *place_of(const struct tally *t, uint64_t hash)
     return &t->v[i];
 }
 
-static void grow(struct tally *t)
+static void grow_table(struct hash_counts *t)
 {
-    const struct tally old = *t;
+    const struct hash_counts old = *t;
     t->cap = old.cap ? 2 * old.cap : 1024;
-    t->v = KAP_ARRAY(struct count, t->cap);
+    t->v = KAP_ARRAY(struct hash_count, t->cap);
     for (size_t i = 0; i < old.cap; i++)
         if (old.v[i].hash)
-            *place_of(t, old.v[i].hash) = old.v[i];
+            *find_slot(t, old.v[i].hash) = old.v[i];
     kap_free(old.v);
 }
 
-static void count(struct tally *t, uint64_t hash)
+static void count_hash(struct hash_counts *t, uint64_t hash)
 {
     if (4 * (t->used + 1) > 3 * t->cap)
-        grow(t);
-    struct count *c = place_of(t, hash);
+        grow_table(t);
+    struct hash_count *c = find_slot(t, hash);
     t->used += c->hash == 0;
     c->hash = hash;
     c->n++;
 }
 
-static bool take(const struct tally *t, uint64_t hash)
+static bool consume_hash(const struct hash_counts *t, uint64_t hash)
 {
-    struct count *c = t->cap ? place_of(t, hash) : NULL;
+    struct hash_count *c = t->cap ? find_slot(t, hash) : NULL;
     if (!c || c->n == 0)
         return false;
     c->n--;
     return true;
 }
 
-static uint64_t target_of(const struct kap_influxdb_write *w)
+static uint64_t hash_destination(const struct kap_influxdb_write *w)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str parts[] = { w->cluster, w->db, w->rp, w->precision };
@@ -96,72 +96,73 @@ static bool next_line(struct kap_str *left, struct kap_str *ret)
     return true;
 }
 
-static uint64_t hash_of(uint64_t target, struct kap_str line)
+static uint64_t hash_line(uint64_t target, struct kap_str line)
 {
     const struct kap_str text = kap_strn(line.p, line.n - (line.p[line.n - 1] == '\n'));
     return (kap_str_hash(text) ^ target) | 1;
 }
 
-void kap_standby_hashes(const struct kap_influxdb_write *w, struct kap_buf *out)
+void kap_standby_hash_lines(const struct kap_influxdb_write *w, struct kap_buf *out)
 {
-    const uint64_t target = target_of(w);
+    const uint64_t target = hash_destination(w);
     struct kap_str left = w->lines, line;
     while (next_line(&left, &line)) {
-        const uint64_t hash = hash_of(target, line);
+        const uint64_t hash = hash_line(target, line);
         kap_buf_addn(out, &hash, sizeof hash);
     }
 }
 
-void kap_standby_written(struct kap_standby *s, struct kap_str hashes, int64_t late_ns, int64_t now_ns)
+void kap_standby_add_report(struct kap_standby *s, struct kap_str hashes, int64_t late_ns, int64_t now_ns)
 {
     kap_lock(&s->lock);
     s->late_ns = late_ns;
-    s->told_ns = now_ns;
-    if (now_ns - s->turned_ns > REMEMBERED_NS) {
-        kap_free(s->before.v);
-        s->before = s->arrived;
-        s->arrived = (struct tally){ 0 };
-        s->turned_ns = now_ns;
+    s->reported_ns = now_ns;
+    if (now_ns - s->rotated_ns > REMEMBERED_NS) {
+        kap_free(s->old_reports.v);
+        s->old_reports = s->reports;
+        s->reports = (struct hash_counts){ 0 };
+        s->rotated_ns = now_ns;
     }
     for (size_t i = 0; i + sizeof(uint64_t) <= hashes.n; i += sizeof(uint64_t)) {
         uint64_t hash;
         memcpy(&hash, hashes.p + i, sizeof hash);
-        count(&s->arrived, hash | 1);
+        count_hash(&s->reports, hash | 1);
     }
     kap_unlock(&s->lock);
 }
 
 /* --- what is held --- */
 
-static struct kap_str keep(struct kap_buf *to, struct kap_str text)
+static struct kap_str append_copy(struct kap_buf *to, struct kap_str text)
 {
     const size_t at = to->n;
     kap_buf_add(to, text);
     return kap_strn(to->p + at, text.n);
 }
 
-void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w, int64_t until_ns)
+void kap_standby_buffer(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w,
+                        int64_t until_ns)
 {
-    kap_standby_hold_doubted(s, task, w, until_ns, 0);
+    kap_standby_buffer_doubted(s, task, w, until_ns, 0);
 }
 
-void kap_standby_hold_doubted(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w,
-                              int64_t until_ns, int64_t doubted_until_ns)
+void kap_standby_buffer_doubted(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w,
+                                int64_t until_ns, int64_t doubted_until_ns)
 {
-    struct piece *p = KAP_NEW(struct piece);
-    *p = (struct piece){ .w = *w, .until_ns = until_ns, .doubted_until_ns = doubted_until_ns };
+    struct buffered_write *p = KAP_NEW(struct buffered_write);
+    *p = (struct buffered_write){ .w = *w, .until_ns = until_ns, .doubted_until_ns = doubted_until_ns };
     /* it does not move any more */
     kap_buf_reserve(&p->text,
                     task.n + w->cluster.n + w->db.n + w->rp.n + w->consistency.n + w->precision.n + w->lines.n + 1);
-    p->task = keep(&p->text, task);
-    p->w.cluster = keep(&p->text, w->cluster);
-    p->w.db = keep(&p->text, w->db);
-    p->w.rp = keep(&p->text, w->rp);
-    p->w.consistency = keep(&p->text, w->consistency);
-    p->w.precision = keep(&p->text, w->precision);
-    p->w.lines = keep(&p->text, w->lines);
-    p->w.more = false;
-    p->w.receipt = kap_completion_ref(w->receipt);
+    p->task = append_copy(&p->text, task);
+    p->w.cluster = append_copy(&p->text, w->cluster);
+    p->w.db = append_copy(&p->text, w->db);
+    p->w.rp = append_copy(&p->text, w->rp);
+    p->w.consistency = append_copy(&p->text, w->consistency);
+    p->w.precision = append_copy(&p->text, w->precision);
+    p->w.lines = append_copy(&p->text, w->lines);
+    p->w.has_more = false;
+    p->w.completion = kap_completion_ref(w->completion);
     kap_lock(&s->lock);
     *s->end = p;
     s->end = &p->next;
@@ -172,7 +173,7 @@ void kap_standby_hold_doubted(struct kap_standby *s, struct kap_str task, const 
 bool kap_standby_find_doubted(struct kap_standby *s, struct kap_buf *ret)
 {
     kap_lock(&s->lock);
-    const struct piece *p = s->first;
+    const struct buffered_write *p = s->first;
     while (p && !p->doubted_until_ns)
         p = p->next;
     const bool is_found = p != NULL;
@@ -185,7 +186,7 @@ bool kap_standby_find_doubted(struct kap_standby *s, struct kap_buf *ret)
 void kap_standby_trust_doubted(struct kap_standby *s)
 {
     kap_lock(&s->lock);
-    for (struct piece *p = s->first; p; p = p->next)
+    for (struct buffered_write *p = s->first; p; p = p->next)
         p->doubted_until_ns = 0;
     kap_unlock(&s->lock);
 }
@@ -195,7 +196,7 @@ int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
 {
     int64_t points = 0;
     kap_lock(&s->lock);
-    for (struct piece *p = s->first; p; p = p->next) {
+    for (struct buffered_write *p = s->first; p; p = p->next) {
         if (!p->doubted_until_ns || !kap_str_eq(p->task, task))
             continue;
         points += p->w.points;
@@ -207,57 +208,57 @@ int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
 }
 
 /* Leaves those that did not arrive. Returns how many did. With the lock held. */
-static int64_t sift(const struct kap_standby *s, struct piece *p)
+static int64_t remove_reported_lines(const struct kap_standby *s, struct buffered_write *p)
 {
-    const uint64_t target = target_of(&p->w);
+    const uint64_t target = hash_destination(&p->w);
     struct kap_str left = p->w.lines, line;
     char *to = p->text.p + (p->w.lines.p - p->text.p);
     size_t n = 0;
-    int64_t arrived = 0;
+    int64_t reported = 0;
     while (next_line(&left, &line)) {
-        const uint64_t hash = hash_of(target, line);
-        if (take(&s->before, hash) || take(&s->arrived, hash)) {
-            arrived++;
+        const uint64_t hash = hash_line(target, line);
+        if (consume_hash(&s->old_reports, hash) || consume_hash(&s->reports, hash)) {
+            reported++;
             continue;
         }
         memmove(to + n, line.p, line.n);
         n += line.n;
     }
     p->w.lines = kap_strn(to, n);
-    p->w.points -= arrived;
-    return arrived;
+    p->w.points -= reported;
+    return reported;
 }
 
 /* Without the lock. */
-static void end_piece(const struct kap_standby *s, struct piece *p)
+static void finish_write(const struct kap_standby *s, struct buffered_write *p)
 {
-    if (p->arrived && p->w.receipt)
-        p->w.receipt->told(p->w.receipt, p->arrived, 0);
+    if (p->reported_points && p->w.completion)
+        p->w.completion->on_result(p->w.completion, p->reported_points, 0);
     if (p->w.lines.n)
         s->opts.write(s->opts.ctx, &p->w);
-    kap_completion_unref(p->w.receipt);
+    kap_completion_unref(p->w.completion);
     kap_buf_done(&p->text);
     kap_free(p);
 }
 
-int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(void *ctx, struct kap_str task),
-                         void *leads_ctx)
+int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*is_writer)(void *ctx, struct kap_str task),
+                         void *is_writer_ctx)
 {
     int64_t next_ns = INT64_MAX;
-    struct piece *due = NULL, **due_end = &due, **at = &s->first;
+    struct buffered_write *due = NULL, **due_end = &due, **at = &s->first;
     kap_lock(&s->lock);
-    const int64_t late_ns = now_ns < s->told_ns + REPORTS_NS ? s->late_ns : 0;
-    for (struct piece *p; (p = *at);) {
+    const int64_t late_ns = now_ns < s->reported_ns + REPORT_VALID_NS ? s->late_ns : 0;
+    for (struct buffered_write *p; (p = *at);) {
         const int64_t due_ns = KAP_MAX(p->until_ns + late_ns, p->doubted_until_ns);
         if (due_ns > now_ns && s->bytes <= s->opts.max_bytes &&
-            (p->doubted_until_ns || !leads || !leads(leads_ctx, p->task))) {
+            (p->doubted_until_ns || !is_writer || !is_writer(is_writer_ctx, p->task))) {
             next_ns = KAP_MIN(next_ns, due_ns);
             at = &p->next;
             continue;
         }
         *at = p->next;
         s->bytes -= p->text.n;
-        p->arrived = sift(s, p);
+        p->reported_points = remove_reported_lines(s, p);
         p->next = NULL;
         *due_end = p;
         due_end = &p->next;
@@ -265,9 +266,9 @@ int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(vo
     s->end = at;
     kap_unlock(&s->lock);
     while (due) {
-        struct piece *p = due;
+        struct buffered_write *p = due;
         due = p->next;
-        end_piece(s, p);
+        finish_write(s, p);
     }
     return next_ns;
 }
@@ -288,8 +289,8 @@ void kap_standby_free(struct kap_standby *s)
     if (!s)
         return;
     (void)kap_standby_tick(s, INT64_MAX, NULL, NULL);
-    kap_free(s->arrived.v);
-    kap_free(s->before.v);
+    kap_free(s->reports.v);
+    kap_free(s->old_reports.v);
     kap_mutex_destroy(&s->lock);
     kap_free(s);
 }

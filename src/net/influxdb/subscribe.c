@@ -15,17 +15,18 @@
 
 /* --- reading --- */
 
-static enum kap_status ask(struct kap_influxdb *db, struct kap_str cluster, const char *statement, json_t **ret,
-                           struct kap_error *err)
+static enum kap_status run_json_statement(struct kap_influxdb *db, struct kap_str cluster, const char *statement,
+                                          json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     json_error_t why;
-    KAP_TRY(kap_influxdb_command(db, cluster, kap_str(statement), &text, err));
+    KAP_TRY(kap_influxdb_run_statement(db, cluster, kap_str(statement), &text, err));
     *ret = json_loadb(text.p, text.n, JSON_ALLOW_NUL, &why);
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s: failed to decode JSON: %s", statement, why.text);
 }
 
-static struct kap_str text_at(const json_t *row, const json_t *columns, const char *column, struct kap_arena *arena)
+static struct kap_str get_column_text(const json_t *row, const json_t *columns, const char *column,
+                                      struct kap_arena *arena)
 {
     for (size_t i = 0; i < json_array_size(columns); i++) {
         const json_t *name = json_array_get(columns, i), *v = json_array_get(row, i);
@@ -70,7 +71,7 @@ static void each_row(json_t *root,
 
 static void add_name(struct rows *r, struct kap_str series, const json_t *columns, const json_t *row)
 {
-    const struct kap_str name = text_at(row, columns, "name", r->arena);
+    const struct kap_str name = get_column_text(row, columns, "name", r->arena);
     add_row(r)->rp = name;
 }
 
@@ -78,9 +79,9 @@ static void add_subscription(struct rows *r, struct kap_str series, const json_t
 {
     struct kap_subscription *s = add_row(r);
     s->db = series;
-    s->rp = text_at(row, columns, "retention_policy", r->arena);
-    s->name = text_at(row, columns, "name", r->arena);
-    s->mode = text_at(row, columns, "mode", r->arena);
+    s->rp = get_column_text(row, columns, "retention_policy", r->arena);
+    s->name = get_column_text(row, columns, "name", r->arena);
+    s->mode = get_column_text(row, columns, "mode", r->arena);
     for (size_t i = 0; i < json_array_size(columns); i++) {
         const json_t *list = json_array_get(row, i);
         if (!json_is_array(list))
@@ -99,7 +100,7 @@ static enum kap_status read_rows(struct kap_influxdb *db, struct kap_str cluster
                                  struct rows *r, struct kap_error *err)
 {
     json_t *root;
-    KAP_TRY(ask(db, cluster, statement, &root, err));
+    KAP_TRY(run_json_statement(db, cluster, statement, &root, err));
     each_row(root, fn, r);
     json_decref(root);
     return KAP_OK;
@@ -121,7 +122,7 @@ static enum kap_status read_policies(struct kap_influxdb *db, struct kap_str clu
 }
 
 /* Into the arena. */
-static struct kap_subscription *keep_rows(struct kap_arena *arena, struct rows *r)
+static struct kap_subscription *move_rows_to_arena(struct kap_arena *arena, struct rows *r)
 {
     struct kap_subscription *v = KAP_ARENA_ARRAY(arena, struct kap_subscription, r->n + 1);
     for (size_t i = 0; i < r->n; i++)
@@ -139,9 +140,9 @@ enum kap_status kap_subscribe_read(struct kap_influxdb *db, struct kap_str clust
         st = read_policies(db, cluster, &databases, &policies, err);
     if (st == KAP_OK)
         st = read_rows(db, cluster, "SHOW SUBSCRIPTIONS", add_subscription, &subscriptions, err);
-    (void)keep_rows(arena, &databases);
+    (void)move_rows_to_arena(arena, &databases);
     const struct kap_subscribed found = { .n = subscriptions.n, .npolicies = policies.n };
-    struct kap_subscription *p = keep_rows(arena, &policies), *s = keep_rows(arena, &subscriptions);
+    struct kap_subscription *p = move_rows_to_arena(arena, &policies), *s = move_rows_to_arena(arena, &subscriptions);
     if (st == KAP_OK)
         *ret = (struct kap_subscribed){ .v = s, .n = found.n, .policies = p, .npolicies = found.npolicies };
     return st;
@@ -156,14 +157,14 @@ int kap_subscribe_udp_port(struct kap_str url)
     return kap_str_is(d.scheme, "udp") && port > 0 ? port : 0;
 }
 
-struct kap_str kap_subscribe_token(struct kap_str url)
+struct kap_str kap_subscribe_find_token(struct kap_str url)
 {
     const struct kap_url d = kap_url_split(url);
     return kap_str_is(d.user, USER) || kap_str_is(d.user, "%7Esubscriber") ? d.password : KAP_STR("");
 }
 
-void kap_subscribe_url(const struct kap_subscribe_options *o, struct kap_str host, struct kap_str token,
-                       struct kap_buf *out)
+void kap_subscribe_add_url(const struct kap_subscribe_options *o, struct kap_str host, struct kap_str token,
+                           struct kap_buf *out)
 {
     kap_buf_addf(out, "%.*s://", KAP_STR_ARG(o->protocol));
     if (token.n)
@@ -173,7 +174,7 @@ void kap_subscribe_url(const struct kap_subscribe_options *o, struct kap_str hos
         kap_buf_addf(out, "%s%.*s", o->path.p[0] == '/' ? "" : "/", KAP_STR_ARG(o->path));
 }
 
-static bool same_path(struct kap_str a, struct kap_str b)
+static bool is_same_path(struct kap_str a, struct kap_str b)
 {
     while (a.n && a.p[0] == '/')
         a = kap_strn(a.p + 1, a.n - 1);
@@ -182,25 +183,25 @@ static bool same_path(struct kap_str a, struct kap_str b)
     return kap_str_eq(a, b);
 }
 
-static bool token_fits(const struct kap_subscribe_options *o, const struct kap_url *d)
+static bool has_expected_token(const struct kap_subscribe_options *o, const struct kap_url *d)
 {
-    if (!o->tokens.p)
+    if (!o->token_prefix.p)
         return d->user.n == 0;
     return (kap_str_is(d->user, USER) || kap_str_is(d->user, "%7Esubscriber")) &&
-           kap_subscribe_token_is_of(d->password, o->tokens);
+           kap_subscribe_is_token_for(d->password, o->token_prefix);
 }
 
 static bool sends_to(const struct kap_subscribe_options *o, struct kap_str url, struct kap_str host)
 {
     const struct kap_url d = kap_url_split(url);
-    return kap_str_eq(d.scheme, o->protocol) && kap_str_eq(d.address, host) && same_path(d.rest, o->path) &&
-           token_fits(o, &d);
+    return kap_str_eq(d.scheme, o->protocol) && kap_str_eq(d.address, host) && is_same_path(d.rest, o->path) &&
+           has_expected_token(o, &d);
 }
 
 /* --- the plan --- */
 
-static const struct kap_subscribe_receiver *receiver_of(const struct kap_subscribe_options *o,
-                                                        const struct kap_subscription *s)
+static const struct kap_subscribe_receiver *find_receiver(const struct kap_subscribe_options *o,
+                                                          const struct kap_subscription *s)
 {
     for (size_t i = 0; i < o->nreceivers; i++)
         if (kap_str_eq(s->name, o->receivers[i].name))
@@ -208,15 +209,15 @@ static const struct kap_subscribe_receiver *receiver_of(const struct kap_subscri
     return NULL;
 }
 
-static bool is_gone(const struct kap_subscribe_options *o, const struct kap_subscription *s)
+static bool is_obsolete(const struct kap_subscribe_options *o, const struct kap_subscription *s)
 {
-    for (size_t i = 0; i < o->ngone; i++)
-        if (kap_str_eq(s->name, o->gone[i]))
+    for (size_t i = 0; i < o->nobsolete; i++)
+        if (kap_str_eq(s->name, o->obsolete[i]))
             return true;
     return false;
 }
 
-bool kap_subscribe_server(struct kap_str name, struct kap_str *ret_id)
+bool kap_subscribe_parse_name(struct kap_str name, struct kap_str *ret_id)
 {
     const size_t prefix = sizeof PREFIX - 1;
     if (!kap_str_has_prefix(name, KAP_STR(PREFIX)))
@@ -226,12 +227,12 @@ bool kap_subscribe_server(struct kap_str name, struct kap_str *ret_id)
 }
 
 /* Any machine may be "localhost": nothing follows from this name. */
-static bool left_over(const struct kap_subscribe_options *o, const struct kap_subscription *s)
+static bool is_leftover(const struct kap_subscribe_options *o, const struct kap_subscription *s)
 {
     struct kap_str id;
-    const bool scheme = kap_str_is(s->name, "kapacitor") || kap_uuid_valid(s->name) ||
-                        kap_subscribe_server(s->name, &id);
-    if (!scheme || s->ndestinations != 1)
+    const bool has_our_naming = kap_str_is(s->name, "kapacitor") || kap_uuid_valid(s->name) ||
+                                kap_subscribe_parse_name(s->name, &id);
+    if (!has_our_naming || s->ndestinations != 1)
         return false;
     const struct kap_str host = kap_url_split(s->destinations[0]).address;
     for (size_t i = 0; i < o->nreceivers; i++)
@@ -240,8 +241,8 @@ static bool left_over(const struct kap_subscribe_options *o, const struct kap_su
     return false;
 }
 
-static bool fits(const struct kap_subscribe_options *o, const struct kap_subscribe_receiver *r,
-                 const struct kap_subscription *s)
+static bool suits_receiver(const struct kap_subscribe_options *o, const struct kap_subscribe_receiver *r,
+                           const struct kap_subscription *s)
 {
     if (s->ndestinations != 1)
         return false;
@@ -265,12 +266,12 @@ static void add_action(struct plan *p, enum kap_subscribe_kind kind, const struc
     p->v[p->n++] = (struct kap_subscribe_action){ kind, s, r };
 }
 
-static void plan_present(struct plan *p, const struct kap_subscription *s)
+static void plan_existing(struct plan *p, const struct kap_subscription *s)
 {
-    const struct kap_subscribe_receiver *r = receiver_of(p->o, s);
-    if (r && p->o->wants(p->o->ctx, s->db, s->rp) && fits(p->o, r, s))
+    const struct kap_subscribe_receiver *r = find_receiver(p->o, s);
+    if (r && p->o->is_wanted(p->o->ctx, s->db, s->rp) && suits_receiver(p->o, r, s))
         add_action(p, KAP_SUBSCRIBE_KEEP, s, r);
-    else if (r || left_over(p->o, s) || is_gone(p->o, s))
+    else if (r || is_leftover(p->o, s) || is_obsolete(p->o, s))
         add_action(p, KAP_SUBSCRIBE_DROP, s, NULL);
 }
 
@@ -285,7 +286,7 @@ static bool is_kept(const struct plan *p, const struct kap_subscription *policy,
 
 static void plan_missing(struct plan *p, const struct kap_subscription *policy)
 {
-    if (!p->o->wants(p->o->ctx, policy->db, policy->rp))
+    if (!p->o->is_wanted(p->o->ctx, policy->db, policy->rp))
         return;
     for (size_t i = 0; i < p->o->nreceivers; i++) {
         const struct kap_subscribe_receiver *r = &p->o->receivers[i];
@@ -297,7 +298,7 @@ static void plan_missing(struct plan *p, const struct kap_subscription *policy)
     }
 }
 
-static int by_policy(const void *a, const void *b)
+static int compare_actions(const void *a, const void *b)
 {
     static const int order[] = { [KAP_SUBSCRIBE_DROP] = 0, [KAP_SUBSCRIBE_KEEP] = 1, [KAP_SUBSCRIBE_CREATE] = 2 };
     const struct kap_subscribe_action *x = a, *y = b;
@@ -309,16 +310,16 @@ static int by_policy(const void *a, const void *b)
     return cmp ? cmp : kap_str_cmp(x->subscription->name, y->subscription->name);
 }
 
-void kap_subscribe_plan(const struct kap_subscribed *have, const struct kap_subscribe_options *o,
+void kap_subscribe_plan(const struct kap_subscribed *existing, const struct kap_subscribe_options *o,
                         struct kap_arena *arena, struct kap_subscribe_action **ret, size_t *ret_n)
 {
     struct plan p = { .o = o, .arena = arena };
-    for (size_t i = 0; i < have->n; i++)
-        plan_present(&p, &have->v[i]);
-    for (size_t i = 0; i < have->npolicies; i++)
-        plan_missing(&p, &have->policies[i]);
+    for (size_t i = 0; i < existing->n; i++)
+        plan_existing(&p, &existing->v[i]);
+    for (size_t i = 0; i < existing->npolicies; i++)
+        plan_missing(&p, &existing->policies[i]);
     if (p.n)
-        qsort(p.v, p.n, sizeof *p.v, by_policy);
+        qsort(p.v, p.n, sizeof *p.v, compare_actions);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_subscribe_action, p.n + 1);
     for (size_t i = 0; i < p.n; i++)
         (*ret)[i] = p.v[i];
@@ -328,7 +329,7 @@ void kap_subscribe_plan(const struct kap_subscribed *have, const struct kap_subs
 
 /* --- statements --- */
 
-static void add_place(const struct kap_subscription *s, struct kap_buf *out)
+static void add_qualified_name(const struct kap_subscription *s, struct kap_buf *out)
 {
     kap_influxdb_quote(out, s->name);
     kap_buf_adds(out, " ON ");
@@ -337,10 +338,10 @@ static void add_place(const struct kap_subscription *s, struct kap_buf *out)
     kap_influxdb_quote(out, s->rp);
 }
 
-void kap_subscribe_create_text(const struct kap_subscription *s, struct kap_buf *out)
+void kap_subscribe_add_create(const struct kap_subscription *s, struct kap_buf *out)
 {
     kap_buf_adds(out, "CREATE SUBSCRIPTION ");
-    add_place(s, out);
+    add_qualified_name(s, out);
     kap_buf_addf(out, " DESTINATIONS %.*s", KAP_STR_ARG(s->mode));
     for (size_t i = 0; i < s->ndestinations; i++) {
         kap_buf_adds(out, i ? ", '" : " '");
@@ -354,10 +355,10 @@ void kap_subscribe_create_text(const struct kap_subscription *s, struct kap_buf 
     }
 }
 
-void kap_subscribe_drop_text(const struct kap_subscription *s, struct kap_buf *out)
+void kap_subscribe_add_drop(const struct kap_subscription *s, struct kap_buf *out)
 {
     kap_buf_adds(out, "DROP SUBSCRIPTION ");
-    add_place(s, out);
+    add_qualified_name(s, out);
 }
 
 /* --- tokens --- */
@@ -373,13 +374,13 @@ void kap_subscribe_new_token(struct kap_str cluster, struct kap_buf *out)
     kap_base64url(out, kap_buf_str(&bytes));
 }
 
-bool kap_subscribe_token_is_of(struct kap_str token, struct kap_str cluster)
+bool kap_subscribe_is_token_for(struct kap_str token, struct kap_str cluster)
 {
     KAP_AUTO_BUF struct kap_buf head = { 0 };
-    KAP_AUTO_BUF struct kap_buf want = { 0 };
+    KAP_AUTO_BUF struct kap_buf expected = { 0 };
     kap_buf_add(&head, cluster);
     kap_buf_addc(&head, ';');
-    kap_base64url(&want, kap_buf_str(&head));
-    const size_t whole = head.n * 8 / 6; /* digits that the head alone decides */
-    return token.n > want.n && memcmp(token.p, want.p, whole) == 0;
+    kap_base64url(&expected, kap_buf_str(&head));
+    const size_t fixed_digits = head.n * 8 / 6; /* digits that the head alone decides */
+    return token.n > expected.n && memcmp(token.p, expected.p, fixed_digits) == 0;
 }

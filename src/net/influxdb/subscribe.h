@@ -38,14 +38,14 @@ struct kap_subscribe_receiver {
 struct kap_subscribe_options {
     const struct kap_subscribe_receiver *receivers; /* whose subscriptions we keep; ours first */
     size_t nreceivers;
-    struct kap_str protocol;    /* "http", "https" or "udp" */
-    struct kap_str path;        /* of the URLs */
-    struct kap_str host;        /* ours, without a port */
-    struct kap_str tokens;      /* the cluster's name, with which tokens begin; p NULL: URLs have none */
-    const struct kap_str *gone; /* names of subscriptions that are no longer needed */
-    size_t ngone;
+    struct kap_str protocol;        /* "http", "https" or "udp" */
+    struct kap_str path;            /* of the URLs */
+    struct kap_str host;            /* ours, without a port */
+    struct kap_str token_prefix;    /* the cluster's name, with which tokens begin; p NULL: URLs have none */
+    const struct kap_str *obsolete; /* names of subscriptions that are no longer needed */
+    size_t nobsolete;
     /* Is a database and policy to be subscribed to? */
-    bool (*wants)(void *ctx, struct kap_str db, struct kap_str rp);
+    bool (*is_wanted)(void *ctx, struct kap_str db, struct kap_str rp);
     void *ctx;
 };
 
@@ -56,24 +56,24 @@ struct kap_subscribe_action {
     const struct kap_subscribe_receiver *receiver; /* of KEEP and CREATE */
 };
 /* By database and policy. */
-void kap_subscribe_plan(const struct kap_subscribed *have, const struct kap_subscribe_options *o,
+void kap_subscribe_plan(const struct kap_subscribed *existing, const struct kap_subscribe_options *o,
                         struct kap_arena *arena, struct kap_subscribe_action **ret, size_t *ret_n);
 
 /* Is it the name of a server's or a cluster's subscriptions, kapacitor-UUID? */
-bool kap_subscribe_server(struct kap_str name, struct kap_str *ret_id);
+bool kap_subscribe_parse_name(struct kap_str name, struct kap_str *ret_id);
 /* The URL for a host; `token` "": none. */
-void kap_subscribe_url(const struct kap_subscribe_options *o, struct kap_str host, struct kap_str token,
-                       struct kap_buf *out);
+void kap_subscribe_add_url(const struct kap_subscribe_options *o, struct kap_str host, struct kap_str token,
+                           struct kap_buf *out);
 /* The port of a udp:// destination; 0: it is none. */
 int kap_subscribe_udp_port(struct kap_str url);
 /* The token in a destination; "": none. */
-struct kap_str kap_subscribe_token(struct kap_str url);
+struct kap_str kap_subscribe_find_token(struct kap_str url);
 /* CREATE SUBSCRIPTION "NAME" ON "DB"."RP" DESTINATIONS ANY 'URL', 'URL'. */
-void kap_subscribe_create_text(const struct kap_subscription *s, struct kap_buf *out);
-void kap_subscribe_drop_text(const struct kap_subscription *s, struct kap_buf *out);
+void kap_subscribe_add_create(const struct kap_subscription *s, struct kap_buf *out);
+void kap_subscribe_add_drop(const struct kap_subscription *s, struct kap_buf *out);
 
 /* Tokens, as the reference makes them: base64url of "CLUSTER;" and 64 random bytes. */
 void kap_subscribe_new_token(struct kap_str cluster, struct kap_buf *out);
-bool kap_subscribe_token_is_of(struct kap_str token, struct kap_str cluster);
+bool kap_subscribe_is_token_for(struct kap_str token, struct kap_str cluster);
 
 #endif

@@ -14,62 +14,62 @@ void kap_write_range_add(struct kap_write_range *to, const struct kap_write_rang
 }
 
 /* Large buffers are reused. malloc maps each one anew, and the page faults cost more than the copy of the lines. */
-#define SPARE_KEPT_NS KAP_S
-enum { SPARE_MIN_BYTES = 128 << 10, SPARE_MAX_BYTES = 1 << 20, SPARES = 8 };
+#define FREE_LIST_IDLE_NS KAP_S
+enum { REUSE_MIN_BYTES = 128 << 10, REUSE_MAX_BYTES = 1 << 20, FREE_LIST_SLOTS = 8 };
 static struct {
     kap_mutex lock;
-    struct kap_buf v[SPARES];
+    struct kap_buf v[FREE_LIST_SLOTS];
     size_t n;
     int64_t wanted_ns; /* when an entry last asked for one */
-} spares = { .lock = KAP_MUTEX("influxdb/write_entry") };
+} free_list = { .lock = KAP_MUTEX("influxdb/write_entry") };
 
-static bool has_spare_size(size_t bytes)
+static bool is_reusable_size(size_t bytes)
 {
-    return bytes >= SPARE_MIN_BYTES && bytes <= SPARE_MAX_BYTES;
+    return bytes >= REUSE_MIN_BYTES && bytes <= REUSE_MAX_BYTES;
 }
 
-static struct kap_buf take_spare(int64_t now_ns)
+static struct kap_buf take_free_buffer(int64_t now_ns)
 {
-    kap_lock(&spares.lock);
-    const struct kap_buf b = spares.n ? spares.v[--spares.n] : (struct kap_buf){ 0 };
-    spares.wanted_ns = now_ns;
-    kap_unlock(&spares.lock);
+    kap_lock(&free_list.lock);
+    const struct kap_buf b = free_list.n ? free_list.v[--free_list.n] : (struct kap_buf){ 0 };
+    free_list.wanted_ns = now_ns;
+    kap_unlock(&free_list.lock);
     return b;
 }
 
-static bool keep_spare(const struct kap_buf *b)
+static bool put_free_buffer(const struct kap_buf *b)
 {
-    kap_lock(&spares.lock);
-    const bool has_room = spares.n < SPARES;
-    if (has_room)
-        spares.v[spares.n++] = (struct kap_buf){ .p = b->p, .cap = b->cap };
-    kap_unlock(&spares.lock);
-    return has_room;
+    kap_lock(&free_list.lock);
+    const bool has_space = free_list.n < FREE_LIST_SLOTS;
+    if (has_space)
+        free_list.v[free_list.n++] = (struct kap_buf){ .p = b->p, .cap = b->cap };
+    kap_unlock(&free_list.lock);
+    return has_space;
 }
 
-bool kap_write_entry_trim_spares(int64_t now_ns)
+bool kap_write_entry_trim_free_list(int64_t now_ns)
 {
-    kap_lock(&spares.lock);
-    while (spares.n && now_ns - spares.wanted_ns >= SPARE_KEPT_NS)
-        kap_buf_done(&spares.v[--spares.n]);
-    const bool has_some = spares.n > 0;
-    kap_unlock(&spares.lock);
+    kap_lock(&free_list.lock);
+    while (free_list.n && now_ns - free_list.wanted_ns >= FREE_LIST_IDLE_NS)
+        kap_buf_done(&free_list.v[--free_list.n]);
+    const bool has_some = free_list.n > 0;
+    kap_unlock(&free_list.lock);
     return has_some;
 }
 
 void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines)
 {
-    if (has_spare_size(lines.n))
-        e->lines = take_spare(e->since_ns);
+    if (is_reusable_size(lines.n))
+        e->lines = take_free_buffer(e->queued_mono_ns);
     kap_buf_add(&e->lines, lines);
 }
 
 void kap_write_entry_free(struct kap_write_entry *e)
 {
-    if (!has_spare_size(e->lines.cap) || !keep_spare(&e->lines))
+    if (!is_reusable_size(e->lines.cap) || !put_free_buffer(&e->lines))
         kap_buf_done(&e->lines);
-    kap_buf_done(&e->packed);
-    kap_completion_unref(e->receipt);
+    kap_buf_done(&e->gzipped);
+    kap_completion_unref(e->completion);
     kap_free(e);
 }
 

@@ -18,27 +18,27 @@ struct kap_write_entry {
     const struct kap_sym *db, *rp, *precision, *consistency;
     struct kap_buf lines;
     struct kap_write_range range;
-    int64_t since_ns, came_ns;      /* when they were handed over: of the monotonic clock, of base/steady_clock.h */
-    int64_t ready_ns;               /* when the last of them were, monotonic */
-    bool create;                    /* the database is to be made when it is not there */
-    bool shared;                    /* its lines are reported when they have their final answer */
-    bool more;                      /* later lines with the same receipt belong to the request */
-    struct kap_completion *receipt; /* referenced; NULL: no result is needed */
-    uint64_t number;                /* the caller's */
+    int64_t queued_mono_ns, queued_ns; /* when they were handed over: of the monotonic clock, of base/steady_clock.h */
+    int64_t ready_ns;                  /* when the last of them were, monotonic */
+    bool creates_database;             /* the database is to be made when it is not there */
+    bool is_shared;                    /* its lines are reported when they have their final answer */
+    bool has_more;                     /* later lines with the same receipt belong to the request */
+    struct kap_completion *completion; /* referenced; NULL: no result is needed */
+    uint64_t number;                   /* the caller's */
 
     /* On disk. */
-    bool loaded;                     /* it comes from there: `packed` is what lies there, `lines` may be empty */
-    struct kap_buf packed;           /* gzip */
-    size_t bytes, stored;            /* of the lines: all, and those that are there */
+    bool is_loaded;                  /* it comes from there: `gzipped` is what lies there, `lines` may be empty */
+    struct kap_buf gzipped;          /* gzip */
+    size_t bytes, stored_bytes;      /* of the lines: all, and those that are there */
     struct kap_write_range unstored; /* of the others */
-    bool has_place;
-    struct kap_seglog_place place; /* of the first of them */
+    bool has_position;
+    struct kap_seglog_position position; /* of the first of them */
 };
 void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines); /* of a new entry with its since_ns */
 void kap_write_entry_free(struct kap_write_entry *e);
 /* Freed entries leave up to 8 MiB for new ones. This frees them when none was needed for a second. True: some are left.
  * Any thread may call it. */
-bool kap_write_entry_trim_spares(int64_t now_ns);
+bool kap_write_entry_trim_free_list(int64_t now_ns);
 
 struct kap_write_entries {
     struct kap_write_entry *first, **last;

@@ -12,7 +12,7 @@
 #define BACKOFF_MIN_NS (250 * KAP_MS)
 #define BACKOFF_MAX_NS (15000 * KAP_MS)
 #define REPORT_AGAIN_NS (600000 * KAP_MS) /* that a queue is behind */
-enum { DOUBTS = 5 };                      /* failures of the server at one request until that is taken for the cause */
+enum { SUSPECT_AFTER_ERRORS = 5 };        /* failures of the server at one request until that is taken for the cause */
 
 /* --- life --- */
 
@@ -29,8 +29,8 @@ void kap_write_queue_free(struct kap_write_queue *q)
 {
     kap_queue_free_spill(q);
     kap_write_entries_free(&q->waiting);
-    kap_write_entries_free(&q->open);
-    kap_write_entries_free(&q->unit);
+    kap_write_entries_free(&q->incomplete);
+    kap_write_entries_free(&q->batch);
     kap_write_entries_free(&q->suspect);
     kap_buf_done(&q->joined);
     kap_buf_done(&q->error);
@@ -46,32 +46,32 @@ void kap_write_queue_on_end(struct kap_write_queue *q,
 }
 
 /* The request that the entry belongs to, taken out of those that are not complete; NULL: none has begun. */
-static struct kap_write_entry *take_open(struct kap_write_queue *q, const struct kap_write_entry *e)
+static struct kap_write_entry *take_incomplete(struct kap_write_queue *q, const struct kap_write_entry *e)
 {
     struct kap_write_entries rest = { 0 };
     struct kap_write_entry *found = NULL;
-    while (q->open.first) {
-        struct kap_write_entry *o = kap_write_entries_take(&q->open);
-        if (!found && o->receipt == e->receipt)
+    while (q->incomplete.first) {
+        struct kap_write_entry *o = kap_write_entries_take(&q->incomplete);
+        if (!found && o->completion == e->completion)
             found = o;
         else
             kap_write_entries_add(&rest, o);
     }
-    q->open = rest;
+    q->incomplete = rest;
     return found;
 }
 
 void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
 {
-    q->creates = q->creates || e->create;
+    q->creates_database = q->creates_database || e->creates_database;
     e->bytes = e->lines.n;
     e->unstored = e->range;
-    e->ready_ns = e->since_ns;
-    struct kap_write_entry *begun = q->open.first ? take_open(q, e) : NULL;
+    e->ready_ns = e->queued_mono_ns;
+    struct kap_write_entry *begun = q->incomplete.first ? take_incomplete(q, e) : NULL;
     if (begun) {
-        begun->more = e->more;
-        begun->shared |= e->shared; /* Other replicas write the lines that they hold unless these are reported. */
-        begun->ready_ns = e->since_ns;
+        begun->has_more = e->has_more;
+        begun->is_shared |= e->is_shared; /* Other replicas write the lines that they hold unless these are reported. */
+        begun->ready_ns = e->queued_mono_ns;
         kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
         begun->bytes = begun->lines.n;
         kap_write_range_add(&begun->range, &e->range);
@@ -82,14 +82,14 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
         kap_write_entry_free(e);
         return;
     }
-    kap_write_entries_add(e->more && !q->behind ? &q->open : &q->waiting, e);
+    kap_write_entries_add(e->has_more && !q->is_lagging ? &q->incomplete : &q->waiting, e);
 }
 
 /* --- what users see --- */
 
 static int64_t waiting_points(const struct kap_write_queue *q)
 {
-    return q->waiting.points + q->open.points + q->unit.points + q->suspect.points + q->backlog;
+    return q->waiting.points + q->incomplete.points + q->batch.points + q->suspect.points + q->backlog_points;
 }
 
 static void log_event(const struct kap_write_queue *q, enum kap_log_level level, const char *what, long status,
@@ -116,27 +116,28 @@ void kap_queue_log_loss(const struct kap_write_queue *q, const struct kap_write_
 
 /* --- attempts --- */
 
-static bool fits(const struct kap_write_entry *e, const struct kap_write_entries *unit)
+static bool fits_in_batch(const struct kap_write_entry *e, const struct kap_write_entries *batch)
 {
-    return e->precision == unit->first->precision && e->consistency == unit->first->consistency &&
-           unit->points + e->range.points <= KAP_JOIN_POINTS && unit->bytes + e->bytes <= KAP_JOIN_BYTES;
+    return e->precision == batch->first->precision && e->consistency == batch->first->consistency &&
+           batch->points + e->range.points <= KAP_JOIN_POINTS && batch->bytes + e->bytes <= KAP_JOIN_BYTES;
 }
 
 /* Requests stay as they came, unless they wait behind a failure. */
-static bool take_unit(struct kap_write_queue *q)
+static bool begin_batch(struct kap_write_queue *q)
 {
     if (kap_queue_has_backlog(q))
-        kap_queue_load(q);
+        kap_queue_load_backlog(q);
     if (!q->waiting.first)
         return false;
     do
-        kap_write_entries_add(&q->unit, kap_write_entries_take(&q->waiting));
-    while (q->behind && q->alone <= 0 && q->waiting.first && fits(q->waiting.first, &q->unit));
-    q->alone = KAP_MAX(q->alone - q->unit.points, 0);
-    q->has_lines = false;
-    q->sent = 0;
-    q->unit_refused = 0;
-    q->doubts = 0;
+        kap_write_entries_add(&q->batch, kap_write_entries_take(&q->waiting));
+    while (q->is_lagging && q->points_to_isolate <= 0 && q->waiting.first &&
+           fits_in_batch(q->waiting.first, &q->batch));
+    q->points_to_isolate = KAP_MAX(q->points_to_isolate - q->batch.points, 0);
+    q->is_batch_unpacked = false;
+    q->sent_bytes = 0;
+    q->batch_refused = 0;
+    q->server_errors = 0;
     return true;
 }
 
@@ -150,90 +151,90 @@ static const struct kap_sym *choose_precision(const struct kap_write_entry *e)
 
 /* What comes from disk is packed. One record is sent as it is; several are packed anew, as one member: InfluxDB 3.0 to 3.6 reads the first
  * gzip member of a request only, and answers as if it had read all. */
-static bool is_packed(const struct kap_write_queue *q)
+static bool can_send_stored_gzip(const struct kap_write_queue *q)
 {
-    const struct kap_write_entry *e = q->unit.first;
-    return q->unit.n == 1 && e->loaded && e->packed.n && !q->has_lines && choose_precision(e) == e->precision &&
-           (q->part_max == 0 || q->unit.bytes <= q->part_max);
+    const struct kap_write_entry *e = q->batch.first;
+    return q->batch.n == 1 && e->is_loaded && e->gzipped.n && !q->is_batch_unpacked &&
+           choose_precision(e) == e->precision && (q->part_max_bytes == 0 || q->batch.bytes <= q->part_max_bytes);
 }
 
-static void unpack(struct kap_write_queue *q)
+static void unpack_batch(struct kap_write_queue *q)
 {
-    if (q->has_lines)
+    if (q->is_batch_unpacked)
         return;
-    q->has_lines = true;
+    q->is_batch_unpacked = true;
     kap_buf_reset(&q->joined);
-    for (struct kap_write_entry *e = q->unit.first; e; e = e->next) {
-        if (e->loaded && e->lines.n == 0)
-            (void)kap_gunzip(kap_buf_str(&e->packed), e->bytes, &e->lines);
+    for (struct kap_write_entry *e = q->batch.first; e; e = e->next) {
+        if (e->is_loaded && e->lines.n == 0)
+            (void)kap_gunzip(kap_buf_str(&e->gzipped), e->bytes, &e->lines);
         if (choose_precision(e) != e->precision)
             kap_add_lines_in_ns(&q->joined, kap_buf_str(&e->lines), kap_sym_str(e->precision));
-        else if (q->unit.n > 1)
+        else if (q->batch.n > 1)
             kap_buf_add(&q->joined, kap_buf_str(&e->lines));
     }
 }
 
-static struct kap_str unit_lines(struct kap_write_queue *q)
+static struct kap_str get_unsent_lines(struct kap_write_queue *q)
 {
-    unpack(q);
-    const struct kap_str all = kap_buf_str(q->joined.n ? &q->joined : &q->unit.first->lines);
-    return kap_strn(all.p + q->sent, all.n - q->sent);
+    unpack_batch(q);
+    const struct kap_str all = kap_buf_str(q->joined.n ? &q->joined : &q->batch.first->lines);
+    return kap_strn(all.p + q->sent_bytes, all.n - q->sent_bytes);
 }
 
-bool kap_write_queue_next(struct kap_write_queue *q, int64_t now_ns, bool gzip, struct kap_write_attempt *ret)
+bool kap_write_queue_begin_attempt(struct kap_write_queue *q, int64_t now_ns, bool gzip, struct kap_write_attempt *ret)
 {
     int64_t n;
-    if (q->busy || q->paused || now_ns < q->due_ns || (!q->unit.first && !take_unit(q)))
+    if (q->is_sending || q->is_paused || now_ns < q->due_ns || (!q->batch.first && !begin_batch(q)))
         return false;
-    *ret = (struct kap_write_attempt){ .what = q->missing == KAP_WRITE_NO_DATABASE ? KAP_ATTEMPT_MAKE_DATABASE
-                                               : q->missing == KAP_WRITE_NO_POLICY ? KAP_ATTEMPT_MAKE_POLICY
+    *ret = (struct kap_write_attempt){ .kind = q->missing == KAP_WRITE_NO_DATABASE ? KAP_ATTEMPT_CREATE_DATABASE
+                                               : q->missing == KAP_WRITE_NO_POLICY ? KAP_ATTEMPT_CREATE_POLICY
                                                                                    : KAP_ATTEMPT_WRITE,
                                        .db = q->db,
                                        .rp = q->rp,
-                                       .precision = choose_precision(q->unit.first),
-                                       .consistency = q->unit.first->consistency };
-    if (gzip && is_packed(q)) {
-        ret->packed = true;
-        ret->lines = kap_buf_str(&q->unit.first->packed);
-        q->part = SIZE_MAX; /* all of it */
+                                       .precision = choose_precision(q->batch.first),
+                                       .consistency = q->batch.first->consistency };
+    if (gzip && can_send_stored_gzip(q)) {
+        ret->is_gzipped = true;
+        ret->lines = kap_buf_str(&q->batch.first->gzipped);
+        q->part_bytes = SIZE_MAX; /* all of it */
     } else {
-        ret->lines = unit_lines(q);
-        if (q->part_max && ret->lines.n > q->part_max)
-            ret->lines.n = kap_cut_lines(ret->lines, q->part_max, &n);
-        q->part = ret->lines.n;
+        ret->lines = get_unsent_lines(q);
+        if (q->part_max_bytes && ret->lines.n > q->part_max_bytes)
+            ret->lines.n = kap_cut_lines(ret->lines, q->part_max_bytes, &n);
+        q->part_bytes = ret->lines.n;
     }
-    q->busy = true;
+    q->is_sending = true;
     return true;
 }
 
 int64_t kap_write_queue_due(const struct kap_write_queue *q)
 {
-    const bool any = q->unit.first || q->waiting.first || kap_queue_has_backlog(q);
-    return q->busy || q->paused || !any ? INT64_MAX : q->due_ns;
+    const bool any = q->batch.first || q->waiting.first || kap_queue_has_backlog(q);
+    return q->is_sending || q->is_paused || !any ? INT64_MAX : q->due_ns;
 }
 
-void kap_write_queue_hurry(struct kap_write_queue *q)
+void kap_write_queue_skip_backoff(struct kap_write_queue *q)
 {
     q->due_ns = 0;
-    q->part_max = 0;
+    q->part_max_bytes = 0;
 }
 
 void kap_write_queue_pause(struct kap_write_queue *q, bool paused)
 {
-    q->paused = paused;
+    q->is_paused = paused;
     q->due_ns = 0;
 }
 
 void kap_write_queue_abort(struct kap_write_queue *q)
 {
-    q->busy = false;
+    q->is_sending = false;
 }
 
 /* --- answers --- */
 
 static void report_end(const struct kap_write_queue *q, const struct kap_write_entry *e)
 {
-    if (q->on_end && e->shared && e->lines.n)
+    if (q->on_end && e->is_shared && e->lines.n)
         q->on_end(q->on_end_ctx,
                   &(struct kap_influxdb_write){ .cluster = kap_str(q->cluster),
                                                 .db = kap_sym_str(q->db),
@@ -245,103 +246,103 @@ static void report_end(const struct kap_write_queue *q, const struct kap_write_e
 }
 
 /* The unit is complete: its sender gets the result. */
-static void end_unit(struct kap_write_queue *q)
+static void end_batch(struct kap_write_queue *q)
 {
-    int64_t refused = KAP_MIN(q->unit_refused, q->unit.points);
-    q->stats.written += q->unit.points - refused;
+    int64_t refused = KAP_MIN(q->batch_refused, q->batch.points);
+    q->stats.written += q->batch.points - refused;
     q->stats.refused += refused;
-    if (refused < q->unit.points)
+    if (refused < q->batch.points)
         q->stats.writes++;
     else
         q->stats.lost++;
-    while (q->unit.first) {
-        struct kap_write_entry *e = kap_write_entries_take(&q->unit);
+    while (q->batch.first) {
+        struct kap_write_entry *e = kap_write_entries_take(&q->batch);
         const int64_t lost = KAP_MIN(refused, e->range.points);
         refused -= lost;
-        if (e->receipt)
-            e->receipt->told(e->receipt, e->range.points - lost, lost > 0);
-        else if (e->loaded)
-            kap_queue_pay(q, e->range.points, lost);
+        if (e->completion)
+            e->completion->on_result(e->completion, e->range.points - lost, lost > 0);
+        else if (e->is_loaded)
+            kap_queue_complete_spooled(q, e->range.points, lost);
         report_end(q, e);
         kap_write_entry_free(e);
     }
-    kap_queue_settle(q);
+    kap_queue_trim_spool(q);
 }
 
-static void part_taken(struct kap_write_queue *q)
+static void finish_part(struct kap_write_queue *q)
 {
-    q->failures = q->doubts = 0;
-    if (q->part != SIZE_MAX) {
-        q->sent += q->part;
-        if (unit_lines(q).n > 0)
+    q->failures = q->server_errors = 0;
+    if (q->part_bytes != SIZE_MAX) {
+        q->sent_bytes += q->part_bytes;
+        if (get_unsent_lines(q).n > 0)
             return;
     }
-    end_unit(q);
-    if (q->behind && !q->waiting.first && !q->suspect.first && !kap_queue_has_backlog(q)) {
-        q->behind = false;
+    end_batch(q);
+    if (q->is_lagging && !q->waiting.first && !q->suspect.first && !kap_queue_has_backlog(q)) {
+        q->is_lagging = false;
         kap_buf_reset(&q->error);
         log_event(q, KAP_LOG_INFO, "writes have caught up", 204, KAP_STR(""));
     }
 }
 
-static void refuse_lines(struct kap_write_queue *q, struct kap_str lines, struct kap_str why)
+static void reject_lines(struct kap_write_queue *q, struct kap_str lines, struct kap_str why)
 {
-    struct kap_write_entry as_sent = *q->unit.first;
+    struct kap_write_entry as_sent = *q->batch.first;
     as_sent.precision = choose_precision(&as_sent);
     if (lines.n) /* A damaged record has none, and all its points are lost. */
         (void)kap_cut_lines(lines, lines.n, &as_sent.range.points);
-    q->unit_refused += as_sent.range.points;
-    if (!kap_queue_put_aside(q, lines, &as_sent, &as_sent.range, why))
+    q->batch_refused += as_sent.range.points;
+    if (!kap_queue_store_rejected(q, lines, &as_sent, &as_sent.range, why))
         kap_queue_log_loss(q, &as_sent.range, why);
 }
 
 /* Of a unit of several requests only one may be to blame: they are tried one by one. If the response blames some lines of a
  * request, the others are sent again. */
-static void part_refused(struct kap_write_queue *q, struct kap_str why)
+static void handle_refused_part(struct kap_write_queue *q, struct kap_str why)
 {
-    if (q->unit.n > 1) {
-        q->alone = q->unit.points;
-        kap_write_entries_prepend(&q->unit, &q->waiting);
+    if (q->batch.n > 1) {
+        q->points_to_isolate = q->batch.points;
+        kap_write_entries_prepend(&q->batch, &q->waiting);
         return;
     }
-    KAP_AUTO_BUF struct kap_buf blamed = { 0 }, others = { 0 };
-    const struct kap_str left = unit_lines(q), part = kap_strn(left.p, KAP_MIN(left.n, q->part));
-    kap_find_rejected_lines(part, why, &blamed, &others);
-    if (blamed.n == 0 || others.n == 0) {
-        refuse_lines(q, part, why);
-        part_taken(q);
+    KAP_AUTO_BUF struct kap_buf rejected = { 0 }, others = { 0 };
+    const struct kap_str left = get_unsent_lines(q), part = kap_strn(left.p, KAP_MIN(left.n, q->part_bytes));
+    kap_find_rejected_lines(part, why, &rejected, &others);
+    if (rejected.n == 0 || others.n == 0) {
+        reject_lines(q, part, why);
+        finish_part(q);
         return;
     }
-    refuse_lines(q, kap_buf_str(&blamed), why);
+    reject_lines(q, kap_buf_str(&rejected), why);
     kap_buf_addn(&others, left.p + part.n, left.n - part.n);
     kap_buf_reset(&q->joined);
     kap_buf_add(&q->joined, kap_buf_str(&others));
-    q->sent = 0;
+    q->sent_bytes = 0;
 }
 
 /* Another request has shown whether the server fails at the suspect or at any request. */
-static void judge_suspect(struct kap_write_queue *q, bool taken)
+static void resolve_suspect(struct kap_write_queue *q, bool was_accepted)
 {
     if (!q->suspect.first)
         return;
-    if (!taken) {
-        kap_write_entries_prepend(&q->unit, &q->waiting);
+    if (!was_accepted) {
+        kap_write_entries_prepend(&q->batch, &q->waiting);
         kap_write_entries_prepend(&q->suspect, &q->waiting);
         return;
     }
     if (q->suspect.n > 1) { /* one of them is to blame */
-        q->alone = q->suspect.points;
+        q->points_to_isolate = q->suspect.points;
         kap_write_entries_prepend(&q->suspect, &q->waiting);
         return;
     }
-    kap_write_entries_prepend(&q->unit, &q->waiting); /* the rest of one that was cut */
-    q->unit = q->suspect;
+    kap_write_entries_prepend(&q->batch, &q->waiting); /* the rest of one that was cut */
+    q->batch = q->suspect;
     q->suspect = (struct kap_write_entries){ 0 };
-    q->has_lines = false;
-    q->sent = 0;
-    q->part = SIZE_MAX;
-    q->unit_refused = 0;
-    part_refused(q, KAP_STR("the server fails at these points and takes others"));
+    q->is_batch_unpacked = false;
+    q->sent_bytes = 0;
+    q->part_bytes = SIZE_MAX;
+    q->batch_refused = 0;
+    handle_refused_part(q, KAP_STR("the server fails at these points and takes others"));
 }
 
 /* What an operator can do about it. */
@@ -351,7 +352,7 @@ static void add_help(const struct kap_write_queue *q, long status, int missing, 
         kap_buf_adds(out, "CREATE DATABASE ");
         kap_influxdb_quote(out, kap_sym_str(q->db));
     } else if (missing == KAP_WRITE_NO_POLICY) {
-        kap_influxdb_policy_text(out, kap_sym_str(q->db), kap_sym_str(q->rp));
+        kap_influxdb_add_create_policy(out, kap_sym_str(q->db), kap_sym_str(q->rp));
     } else if (status == 401 || status == 403) {
         kap_buf_adds(out, "check username, password and token in [[influxdb]], and what the user may do");
     }
@@ -362,12 +363,12 @@ static void report_failure(struct kap_write_queue *q, const struct kap_write_ver
 {
     KAP_AUTO_BUF struct kap_buf help = { 0 };
     q->status = status;
-    q->waits = v->fate == KAP_WRITE_WAITS;
+    q->needs_operator = v->outcome == KAP_WRITE_NEEDS_OPERATOR;
     kap_buf_reset(&q->error);
     kap_buf_add(&q->error, kap_str_trim(why));
-    if (q->behind && now_ns - q->told_ns < REPORT_AGAIN_NS)
+    if (q->is_lagging && now_ns - q->logged_ns < REPORT_AGAIN_NS)
         return;
-    q->told_ns = now_ns;
+    q->logged_ns = now_ns;
     add_help(q, status, v->missing, &help);
     kap_log(KAP_LOG_ERROR, "influxdb", "write failed, will be repeated", kap_kv_s("cluster", q->cluster),
             kap_kv_n("database", kap_sym_str(q->db)), kap_kv_n("retention_policy", kap_sym_str(q->rp)),
@@ -375,67 +376,67 @@ static void report_failure(struct kap_write_queue *q, const struct kap_write_ver
             kap_kv_n("err", kap_str_trim(why)), help.n ? kap_kv_s("help", help.p) : (struct kap_kv){ 0 });
 }
 
-static void not_now(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
+static void schedule_retry(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
 {
     const int64_t backoff_ns = KAP_MIN(BACKOFF_MIN_NS << KAP_MIN(q->failures, 10), BACKOFF_MAX_NS);
-    q->due_ns = now_ns + KAP_MAX(v->fate == KAP_WRITE_WAITS ? BACKOFF_MAX_NS : backoff_ns, v->pause_ns);
+    q->due_ns = now_ns + KAP_MAX(v->outcome == KAP_WRITE_NEEDS_OPERATOR ? BACKOFF_MAX_NS : backoff_ns, v->pause_ns);
     q->failures++;
-    q->behind = true;
-    q->doubts += v->doubtful;
+    q->is_lagging = true;
+    q->server_errors += v->is_server_error;
     if (q->suspect.first) {
-        judge_suspect(q, false);
-    } else if (q->doubts >= DOUBTS && (q->waiting.first || kap_queue_has_backlog(q))) {
-        q->suspect = q->unit;
-        q->unit = (struct kap_write_entries){ 0 };
+        resolve_suspect(q, false);
+    } else if (q->server_errors >= SUSPECT_AFTER_ERRORS && (q->waiting.first || kap_queue_has_backlog(q))) {
+        q->suspect = q->batch;
+        q->batch = (struct kap_write_entries){ 0 };
         q->due_ns = now_ns;
     }
 }
 
 /* To the statement that makes the database or the policy. */
-static void made(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
+static void handle_create_response(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
 {
     q->missing = KAP_WRITE_NOTHING_MISSING;
-    q->due_ns = v->fate == KAP_WRITE_TAKEN ? now_ns : now_ns + BACKOFF_MAX_NS;
+    q->due_ns = v->outcome == KAP_WRITE_ACCEPTED ? now_ns : now_ns + BACKOFF_MAX_NS;
 }
 
-static void too_large(struct kap_write_queue *q, struct kap_str why)
+static void handle_too_large(struct kap_write_queue *q, struct kap_str why)
 {
     int64_t lines;
-    struct kap_str part = unit_lines(q);
-    part.n = KAP_MIN(part.n, q->part);
+    struct kap_str part = get_unsent_lines(q);
+    part.n = KAP_MIN(part.n, q->part_bytes);
     (void)kap_cut_lines(part, part.n, &lines);
     if (lines > 1)
-        q->part_max = part.n / 2;
+        q->part_max_bytes = part.n / 2;
     else
-        part_refused(q, why);
+        handle_refused_part(q, why);
 }
 
-void kap_write_queue_answer(struct kap_write_queue *q, long status, int64_t retry_after_s, struct kap_str text,
-                            int64_t now_ns)
+void kap_write_queue_end_attempt(struct kap_write_queue *q, long status, int64_t retry_after_s, struct kap_str text,
+                                 int64_t now_ns)
 {
-    const struct kap_write_verdict v = kap_write_judge(status, retry_after_s, text);
-    q->busy = false;
+    const struct kap_write_verdict v = kap_write_classify_response(status, retry_after_s, text);
+    q->is_sending = false;
     q->due_ns = 0;
     if (q->missing != KAP_WRITE_NOTHING_MISSING) {
-        made(q, &v, now_ns);
+        handle_create_response(q, &v, now_ns);
         return;
     }
-    q->stats.failures += v.fate != KAP_WRITE_TAKEN;
-    switch (v.fate) {
-    case KAP_WRITE_TAKEN:
-        q->unit_refused += v.refused;
+    q->stats.failures += v.outcome != KAP_WRITE_ACCEPTED;
+    switch (v.outcome) {
+    case KAP_WRITE_ACCEPTED:
+        q->batch_refused += v.refused;
         if (v.refused)
             log_event(q, KAP_LOG_ERROR, "InfluxDB refused some points of a write", status, text);
-        part_taken(q);
-        judge_suspect(q, true);
+        finish_part(q);
+        resolve_suspect(q, true);
         break;
-    case KAP_WRITE_TOO_LARGE: too_large(q, text); break;
-    case KAP_WRITE_REFUSED: part_refused(q, text); break;
-    case KAP_WRITE_AGAIN:
-    case KAP_WRITE_WAITS:
+    case KAP_WRITE_TOO_LARGE: handle_too_large(q, text); break;
+    case KAP_WRITE_REFUSED: handle_refused_part(q, text); break;
+    case KAP_WRITE_RETRY:
+    case KAP_WRITE_NEEDS_OPERATOR:
         report_failure(q, &v, status, text, now_ns);
-        not_now(q, &v, now_ns);
-        if (q->creates && v.missing != KAP_WRITE_NOTHING_MISSING) {
+        schedule_retry(q, &v, now_ns);
+        if (q->creates_database && v.missing != KAP_WRITE_NOTHING_MISSING) {
             q->missing = v.missing;
             q->due_ns = q->failures == 1 ? now_ns : q->due_ns;
         }
@@ -447,18 +448,18 @@ void kap_write_queue_answer(struct kap_write_queue *q, long status, int64_t retr
 
 size_t kap_write_queue_bytes(const struct kap_write_queue *q)
 {
-    return q->waiting.bytes + q->open.bytes + q->unit.bytes + q->suspect.bytes;
+    return q->waiting.bytes + q->incomplete.bytes + q->batch.bytes + q->suspect.bytes;
 }
 
 uint64_t kap_write_queue_oldest(const struct kap_write_queue *q)
 {
     const struct kap_write_entry *e = q->suspect.first ? q->suspect.first
-                                      : q->unit.first  ? q->unit.first
+                                      : q->batch.first ? q->batch.first
                                                        : q->waiting.first;
     return e ? e->number : UINT64_MAX;
 }
 
-bool kap_write_queue_failed(const struct kap_write_queue *q)
+bool kap_write_queue_has_failed(const struct kap_write_queue *q)
 {
     return q->failures > 0;
 }
@@ -467,49 +468,49 @@ void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *r
 {
     struct kap_write_range lost = { 0 };
     uint64_t n = 0;
-    if (!q->busy) {
-        kap_write_entries_prepend(&q->unit, &q->waiting);
+    if (!q->is_sending) {
+        kap_write_entries_prepend(&q->batch, &q->waiting);
         kap_write_entries_prepend(&q->suspect, &q->waiting);
         if (bytes == 0)
-            kap_write_entries_prepend(&q->open, &q->waiting);
+            kap_write_entries_prepend(&q->incomplete, &q->waiting);
     }
     for (; q->waiting.first && kap_write_queue_bytes(q) > bytes; n++) {
         struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
         kap_write_range_add(&lost, &e->range);
-        if (e->receipt)
-            e->receipt->told(e->receipt, 0, 1);
-        else if (e->loaded)
-            kap_queue_pay(q, e->range.points, e->range.points);
+        if (e->completion)
+            e->completion->on_result(e->completion, 0, 1);
+        else if (e->is_loaded)
+            kap_queue_complete_spooled(q, e->range.points, e->range.points);
         kap_write_entry_free(e);
     }
     q->stats.dropped += lost.points;
     q->stats.lost += n;
     kap_queue_log_loss(q, &lost, kap_str(reason));
-    kap_queue_settle(q);
+    kap_queue_trim_spool(q);
 }
 
 void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret)
 {
-    struct kap_spool_stats disk = { 0 }, aside = { 0 };
+    struct kap_spool_stats disk = { 0 }, rejected = { 0 };
     if (q->spool)
         kap_spool_stats(q->spool, &disk);
-    if (q->aside)
-        kap_spool_stats(q->aside, &aside);
+    if (q->rejected_spool)
+        kap_spool_stats(q->rejected_spool, &rejected);
     const struct kap_write_entry *oldest = q->suspect.first   ? q->suspect.first
-                                           : q->unit.first    ? q->unit.first
+                                           : q->batch.first   ? q->batch.first
                                            : q->waiting.first ? q->waiting.first
-                                                              : q->open.first;
+                                                              : q->incomplete.first;
     *ret = q->stats;
     ret->points = waiting_points(q);
-    ret->memory = kap_write_queue_bytes(q);
-    ret->disk = disk.bytes + aside.bytes;
-    ret->damaged = disk.damaged + aside.damaged;
-    ret->came_ns = oldest ? oldest->came_ns : kap_queue_has_backlog(q) ? disk.came_ns : 0;
-    ret->aside = aside.points;
-    ret->behind = q->behind;
-    ret->waits = q->behind && q->waits;
-    ret->paused = q->paused;
-    ret->kept = q->spool != NULL;
+    ret->memory_bytes = kap_write_queue_bytes(q);
+    ret->disk_bytes = disk.bytes + rejected.bytes;
+    ret->damaged_bytes = disk.damaged_bytes + rejected.damaged_bytes;
+    ret->oldest_ns = oldest ? oldest->queued_ns : kap_queue_has_backlog(q) ? disk.oldest_ns : 0;
+    ret->rejected_on_disk = rejected.points;
+    ret->is_lagging = q->is_lagging;
+    ret->needs_operator = q->is_lagging && q->needs_operator;
+    ret->is_paused = q->is_paused;
+    ret->has_spool = q->spool != NULL;
     ret->status = q->status;
     ret->error = q->error.n ? q->error.p : "";
 }

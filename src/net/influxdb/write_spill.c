@@ -9,109 +9,111 @@
 
 #include <sys/stat.h>
 
-#define AGE_NS INT64_C(300000000)   /* what has waited for so long is written */
-#define SYNC_NS INT64_C(1000000000) /* a power cut costs this much more */
+#define STORE_DELAY_NS INT64_C(300000000) /* what has waited for so long is written */
+#define SYNC_NS INT64_C(1000000000)       /* a power cut costs this much more */
 #define MEMORY_BYTES (4u << 20)
-#define ASIDE_BYTES (256u << 20)
-enum { MEMORY_ENTRIES = 10000, OWED_MAX = 10000 };
+#define REJECTED_MAX_BYTES (256u << 20)
+enum { MEMORY_ENTRIES = 10000, COMPLETIONS_MAX = 10000 };
 
 struct kap_spooled_completion { /* the next points on disk have this receipt; NULL: none */
-    struct kap_completion *receipt;
+    struct kap_completion *completion;
     int64_t points;
 };
 
 /* --- receipts --- */
 
-static void owe(struct kap_write_queue *q, struct kap_completion *receipt, int64_t points)
+static void append_completion(struct kap_write_queue *q, struct kap_completion *completion, int64_t points)
 {
-    struct kap_spooled_completion *last = q->nowed > q->owed_at ? &q->owed[q->nowed - 1] : NULL;
-    if (last && last->receipt != receipt && q->nowed - q->owed_at >= OWED_MAX) {
-        kap_completion_unref(last->receipt); /* with so many alternating senders, some get no result */
-        last->receipt = receipt = NULL;
+    struct kap_spooled_completion *last = q->ncompletions > q->completions_head ? &q->completions[q->ncompletions - 1]
+                                                                                : NULL;
+    if (last && last->completion != completion && q->ncompletions - q->completions_head >= COMPLETIONS_MAX) {
+        kap_completion_unref(last->completion); /* with so many alternating senders, some get no result */
+        last->completion = completion = NULL;
     }
-    if (last && last->receipt == receipt) {
+    if (last && last->completion == completion) {
         last->points += points;
         return;
     }
-    if (q->owed_at > q->nowed / 2) {
-        memmove(q->owed, q->owed + q->owed_at, (q->nowed - q->owed_at) * sizeof *q->owed);
-        q->nowed -= q->owed_at;
-        q->owed_at = 0;
+    if (q->completions_head > q->ncompletions / 2) {
+        memmove(q->completions, q->completions + q->completions_head,
+                (q->ncompletions - q->completions_head) * sizeof *q->completions);
+        q->ncompletions -= q->completions_head;
+        q->completions_head = 0;
     }
-    KAP_GROW(q->owed, q->cap_owed, q->nowed + 1);
-    q->owed[q->nowed++] = (struct kap_spooled_completion){ kap_completion_ref(receipt), points };
+    KAP_GROW(q->completions, q->cap_completions, q->ncompletions + 1);
+    q->completions[q->ncompletions++] = (struct kap_spooled_completion){ kap_completion_ref(completion), points };
 }
 
-static void owe_first(struct kap_write_queue *q, struct kap_completion *receipt, int64_t points)
+static void prepend_completion(struct kap_write_queue *q, struct kap_completion *completion, int64_t points)
 {
-    if (q->owed_at == 0) {
-        KAP_GROW(q->owed, q->cap_owed, q->nowed + 1);
-        memmove(q->owed + 1, q->owed, q->nowed++ * sizeof *q->owed);
-        q->owed_at++;
+    if (q->completions_head == 0) {
+        KAP_GROW(q->completions, q->cap_completions, q->ncompletions + 1);
+        memmove(q->completions + 1, q->completions, q->ncompletions++ * sizeof *q->completions);
+        q->completions_head++;
     }
-    q->owed[--q->owed_at] = (struct kap_spooled_completion){ kap_completion_ref(receipt), points };
+    q->completions[--q->completions_head] = (struct kap_spooled_completion){ kap_completion_ref(completion), points };
 }
 
-void kap_queue_pay(struct kap_write_queue *q, int64_t points, int64_t refused)
+void kap_queue_complete_spooled(struct kap_write_queue *q, int64_t points, int64_t refused)
 {
-    while (points > 0 && q->owed_at < q->nowed) {
-        struct kap_spooled_completion *o = &q->owed[q->owed_at];
+    while (points > 0 && q->completions_head < q->ncompletions) {
+        struct kap_spooled_completion *o = &q->completions[q->completions_head];
         const int64_t n = KAP_MIN(points, o->points), lost = KAP_MIN(refused, n);
-        if (o->receipt)
-            o->receipt->told(o->receipt, n - lost, lost > 0);
+        if (o->completion)
+            o->completion->on_result(o->completion, n - lost, lost > 0);
         points -= n;
         refused -= lost;
         o->points -= n;
         if (o->points == 0) {
-            kap_completion_unref(o->receipt);
-            q->owed_at++;
+            kap_completion_unref(o->completion);
+            q->completions_head++;
         }
     }
 }
 
 /* --- writing --- */
 
-static bool append(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *of,
-                   const struct kap_write_range *range, struct kap_spool *to, struct kap_str note,
-                   struct kap_seglog_place *ret_at)
+static bool append_record(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *entry,
+                          const struct kap_write_range *range, struct kap_spool *to, struct kap_str note,
+                          struct kap_seglog_position *ret_at)
 {
     struct kap_error err;
-    kap_buf_reset(&q->text);
-    kap_gzip(lines, &q->text);
+    kap_buf_reset(&q->scratch);
+    kap_gzip(lines, &q->scratch);
     const struct kap_spool_record r = { .points = (uint32_t)range->points,
                                         .raw_bytes = (uint32_t)lines.n,
                                         .first_ns = range->first_ns,
                                         .last_ns = range->last_ns,
-                                        .came_ns = of->came_ns,
-                                        .create = q->creates,
-                                        .precision = kap_sym_str(of->precision),
-                                        .consistency = kap_sym_str(of->consistency),
+                                        .queued_ns = entry->queued_ns,
+                                        .creates_database = q->creates_database,
+                                        .precision = kap_sym_str(entry->precision),
+                                        .consistency = kap_sym_str(entry->consistency),
                                         .note = note,
-                                        .packed = kap_buf_str(&q->text) };
+                                        .gzipped = kap_buf_str(&q->scratch) };
     const bool failed = kap_spool_append(to, &r, ret_at, &err) != KAP_OK;
-    if (failed && !q->disk_fails)
+    if (failed && !q->is_disk_failing)
         kap_log(KAP_LOG_ERROR, "influxdb", "cannot store the queue of points for InfluxDB: it is in memory only",
                 kap_kv_s("cluster", q->cluster), kap_kv_s("err", err.msg));
-    else if (!failed && q->disk_fails)
+    else if (!failed && q->is_disk_failing)
         kap_log(KAP_LOG_INFO, "influxdb", "the queue of points for InfluxDB is stored again",
                 kap_kv_s("cluster", q->cluster));
-    q->disk_fails = failed;
+    q->is_disk_failing = failed;
     return !failed;
 }
 
 /* What is not there yet. */
-static bool store(struct kap_write_queue *q, struct kap_write_entry *e)
+static bool store_entry(struct kap_write_queue *q, struct kap_write_entry *e)
 {
-    struct kap_seglog_place at;
-    if (e->loaded || e->stored == e->lines.n)
+    struct kap_seglog_position at;
+    if (e->is_loaded || e->stored_bytes == e->lines.n)
         return true;
-    if (!append(q, kap_strn(e->lines.p + e->stored, e->lines.n - e->stored), e, &e->unstored, q->spool, KAP_STR(""),
-                &at))
+    if (!append_record(q, kap_strn(e->lines.p + e->stored_bytes, e->lines.n - e->stored_bytes), e, &e->unstored,
+                       q->spool, KAP_STR(""), &at))
         return false;
-    if (!e->has_place)
-        e->place = at;
-    e->has_place = true;
-    e->stored = e->lines.n;
+    if (!e->has_position)
+        e->position = at;
+    e->has_position = true;
+    e->stored_bytes = e->lines.n;
     e->unstored = (struct kap_write_range){ 0 };
     return true;
 }
@@ -119,85 +121,86 @@ static bool store(struct kap_write_queue *q, struct kap_write_entry *e)
 static bool store_list(struct kap_write_queue *q, const struct kap_write_entries *l, int64_t before_ns)
 {
     bool ok = true;
-    for (struct kap_write_entry *e = l->first; e && ok && e->since_ns <= before_ns; e = e->next)
-        ok = store(q, e);
+    for (struct kap_write_entry *e = l->first; e && ok && e->queued_mono_ns <= before_ns; e = e->next)
+        ok = store_entry(q, e);
     return ok;
 }
 
-static bool is_untouched(const struct kap_write_entry *e)
+static bool is_only_in_memory(const struct kap_write_entry *e)
 {
-    return !e->loaded && e->stored == 0;
+    return !e->is_loaded && e->stored_bytes == 0;
 }
 
 static bool fits_in_record(const struct kap_write_entry *e, const struct kap_write_entry *first, int64_t points,
                            size_t bytes)
 {
-    return e && is_untouched(e) && e->precision == first->precision && e->consistency == first->consistency &&
+    return e && is_only_in_memory(e) && e->precision == first->precision && e->consistency == first->consistency &&
            points + e->range.points <= KAP_JOIN_POINTS && bytes + e->bytes <= KAP_JOIN_BYTES;
 }
 
 /* The first requests that wait, as one record: they are together on disk from here on. */
-static bool store_first(struct kap_write_queue *q, size_t *ret_n)
+static bool store_first_entries(struct kap_write_queue *q, size_t *ret_n)
 {
     struct kap_write_entry *first = q->waiting.first;
     struct kap_write_range range = first->range;
     *ret_n = 1;
-    if (!is_untouched(first) || !fits_in_record(first->next, first, range.points, first->bytes))
-        return store(q, first);
+    if (!is_only_in_memory(first) || !fits_in_record(first->next, first, range.points, first->bytes))
+        return store_entry(q, first);
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     kap_buf_add(&lines, kap_buf_str(&first->lines));
     for (const struct kap_write_entry *e = first->next; fits_in_record(e, first, range.points, lines.n);
          e = e->next, ++*ret_n) {
         kap_buf_add(&lines, kap_buf_str(&e->lines));
         kap_write_range_add(&range, &e->range);
-        first->came_ns = e->came_ns; /* nothing in the record is younger */
+        first->queued_ns = e->queued_ns; /* nothing in the record is younger */
     }
-    first->has_place = append(q, kap_buf_str(&lines), first, &range, q->spool, KAP_STR(""), &first->place);
-    return first->has_place;
+    first->has_position = append_record(q, kap_buf_str(&lines), first, &range, q->spool, KAP_STR(""), &first->position);
+    return first->has_position;
 }
 
 /* Nothing waits in memory then. */
-static bool spill(struct kap_write_queue *q)
+static bool spill_to_backlog(struct kap_write_queue *q)
 {
     size_t n;
-    if (!store_list(q, &q->suspect, INT64_MAX) || !store_list(q, &q->unit, INT64_MAX))
+    if (!store_list(q, &q->suspect, INT64_MAX) || !store_list(q, &q->batch, INT64_MAX))
         return false;
-    while (q->open.first) /* behind others, what there is of a request goes by itself */
-        kap_write_entries_add(&q->waiting, kap_write_entries_take(&q->open));
+    while (q->incomplete.first) /* behind others, what there is of a request goes by itself */
+        kap_write_entries_add(&q->waiting, kap_write_entries_take(&q->incomplete));
     while (q->waiting.first) {
-        if (!store_first(q, &n))
+        if (!store_first_entries(q, &n))
             return false;
-        const struct kap_seglog_place at = q->waiting.first->place;
-        if (!kap_queue_has_backlog(q) || kap_seglog_place_cmp(at, q->next) < 0)
-            q->next = at;
-        q->end = kap_spool_tail(q->spool);
+        const struct kap_seglog_position at = q->waiting.first->position;
+        if (!kap_queue_has_backlog(q) || kap_seglog_position_cmp(at, q->backlog_start) < 0)
+            q->backlog_start = at;
+        q->backlog_end = kap_spool_tail(q->spool);
         for (; n; n--) {
             struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
-            q->backlog += e->range.points;
-            if (!e->loaded)
-                owe(q, e->receipt, e->range.points);
+            q->backlog_points += e->range.points;
+            if (!e->is_loaded)
+                append_completion(q, e->completion, e->range.points);
             kap_write_entry_free(e);
         }
     }
     return true;
 }
 
-bool kap_write_queue_tick(struct kap_write_queue *q, int64_t now_ns, bool room)
+bool kap_write_queue_tick(struct kap_write_queue *q, int64_t now_ns, bool has_disk_space)
 {
     if (!q->spool || kap_write_queue_bytes(q) == 0)
         return false;
-    const int64_t before_ns = now_ns - AGE_NS;
-    const bool much = q->waiting.bytes > MEMORY_BYTES || q->waiting.n > MEMORY_ENTRIES;
-    const bool aged = q->waiting.first && !q->waiting.first->loaded && q->waiting.first->since_ns <= before_ns;
-    if (!room)
+    const int64_t before_ns = now_ns - STORE_DELAY_NS;
+    const bool is_large = q->waiting.bytes > MEMORY_BYTES || q->waiting.n > MEMORY_ENTRIES;
+    const bool has_old_entry = q->waiting.first && !q->waiting.first->is_loaded &&
+                               q->waiting.first->queued_mono_ns <= before_ns;
+    if (!has_disk_space)
         return true;
-    if (much || (q->behind && aged)) {
-        (void)spill(q);
-    } else if (store_list(q, &q->suspect, before_ns) && store_list(q, &q->unit, before_ns) &&
+    if (is_large || (q->is_lagging && has_old_entry)) {
+        (void)spill_to_backlog(q);
+    } else if (store_list(q, &q->suspect, before_ns) && store_list(q, &q->batch, before_ns) &&
                store_list(q, &q->waiting, before_ns)) {
-        (void)store_list(q, &q->open, before_ns);
+        (void)store_list(q, &q->incomplete, before_ns);
     }
-    if (q->behind && now_ns - q->synced_ns >= SYNC_NS) {
+    if (q->is_lagging && now_ns - q->synced_ns >= SYNC_NS) {
         q->synced_ns = now_ns;
         kap_spool_sync(q->spool);
     }
@@ -206,7 +209,7 @@ bool kap_write_queue_tick(struct kap_write_queue *q, int64_t now_ns, bool room)
 
 const char *kap_write_queue_flush(struct kap_write_queue *q)
 {
-    const struct kap_write_entries *const lists[] = { &q->suspect, &q->unit, &q->waiting, &q->open };
+    const struct kap_write_entries *const lists[] = { &q->suspect, &q->batch, &q->waiting, &q->incomplete };
     if (!q->spool)
         return NULL;
     for (size_t i = 0; i < KAP_COUNT(lists); i++)
@@ -218,150 +221,154 @@ bool kap_write_queue_save(struct kap_write_queue *q)
 {
     if (!q->spool)
         return kap_write_queue_bytes(q) == 0;
-    if (!q->busy) {
-        kap_write_entries_prepend(&q->unit, &q->waiting);
+    if (!q->is_sending) {
+        kap_write_entries_prepend(&q->batch, &q->waiting);
         kap_write_entries_prepend(&q->suspect, &q->waiting);
     }
-    const bool ok = spill(q);
-    kap_queue_settle(q);
+    const bool ok = spill_to_backlog(q);
+    kap_queue_trim_spool(q);
     kap_spool_sync(q->spool);
     return ok;
 }
 
 /* --- reading --- */
 
-void kap_queue_load(struct kap_write_queue *q)
+void kap_queue_load_backlog(struct kap_write_queue *q)
 {
     struct kap_write_entries l = { 0 };
     struct kap_spool_record r;
-    if (q->waiting.first && q->waiting.first->loaded)
+    if (q->waiting.first && q->waiting.first->is_loaded)
         return;
-    for (struct kap_seglog_place at = q->next; l.points < KAP_JOIN_POINTS && l.bytes < KAP_JOIN_BYTES &&
-                                               kap_spool_read(q->spool, &q->next, q->end, &q->text, &r);
-         at = q->next) {
+    for (struct kap_seglog_position at = q->backlog_start;
+         l.points < KAP_JOIN_POINTS && l.bytes < KAP_JOIN_BYTES &&
+         kap_spool_read(q->spool, &q->backlog_start, q->backlog_end, &q->scratch, &r);
+         at = q->backlog_start) {
         struct kap_write_entry *e = KAP_NEW(struct kap_write_entry);
         *e = (struct kap_write_entry){ .db = q->db,
                                        .rp = q->rp,
                                        .precision = kap_sym(r.precision),
                                        .consistency = kap_sym(r.consistency),
                                        .range = { r.points, r.first_ns, r.last_ns },
-                                       .came_ns = r.came_ns,
+                                       .queued_ns = r.queued_ns,
                                        .number = UINT64_MAX, /* no caller waits for it */
-                                       .loaded = true,
+                                       .is_loaded = true,
                                        .bytes = r.raw_bytes,
-                                       .has_place = true,
-                                       .place = at };
-        kap_buf_add(&e->packed, r.packed);
-        q->creates = q->creates || r.create;
-        q->backlog -= r.points;
+                                       .has_position = true,
+                                       .position = at };
+        kap_buf_add(&e->gzipped, r.gzipped);
+        q->creates_database = q->creates_database || r.creates_database;
+        q->backlog_points -= r.points;
         kap_write_entries_add(&l, e);
     }
     if (!kap_queue_has_backlog(q))
-        q->backlog = 0;
+        q->backlog_points = 0;
     kap_write_entries_prepend(&l, &q->waiting);
 }
 
-static void find_first(const struct kap_write_entries *l, struct kap_seglog_place *first)
+static void find_first_position(const struct kap_write_entries *l, struct kap_seglog_position *first)
 {
     for (const struct kap_write_entry *e = l->first; e; e = e->next)
-        if (e->has_place && kap_seglog_place_cmp(e->place, *first) < 0)
-            *first = e->place;
+        if (e->has_position && kap_seglog_position_cmp(e->position, *first) < 0)
+            *first = e->position;
 }
 
-void kap_queue_settle(struct kap_write_queue *q)
+void kap_queue_trim_spool(struct kap_write_queue *q)
 {
     if (!q->spool)
         return;
-    struct kap_seglog_place first = kap_spool_tail(q->spool);
-    if (kap_seglog_place_cmp(kap_spool_head(q->spool), first) == 0)
+    struct kap_seglog_position first = kap_spool_tail(q->spool);
+    if (kap_seglog_position_cmp(kap_spool_head(q->spool), first) == 0)
         return; /* nothing is there */
     if (kap_queue_has_backlog(q))
-        first = q->next;
-    find_first(&q->suspect, &first);
-    find_first(&q->unit, &first);
-    find_first(&q->waiting, &first);
-    find_first(&q->open, &first);
-    kap_spool_done(q->spool, first);
+        first = q->backlog_start;
+    find_first_position(&q->suspect, &first);
+    find_first_position(&q->batch, &first);
+    find_first_position(&q->waiting, &first);
+    find_first_position(&q->incomplete, &first);
+    kap_spool_release(q->spool, first);
 }
 
 /* --- life --- */
 
-void kap_write_queue_keep(struct kap_write_queue *q, const struct kap_spool_folder *folder, struct kap_spool *waiting)
+void kap_write_queue_attach_spool(struct kap_write_queue *q, const struct kap_spool_folder *folder,
+                                  struct kap_spool *existing)
 {
     const struct kap_spool_names names = { kap_str(q->cluster), kap_sym_str(q->db), kap_sym_str(q->rp) };
     struct kap_spool_stats f;
     q->dir = kap_strdup(folder->dir);
     q->segment_bytes = folder->segment_bytes;
-    q->spool = waiting ? waiting : kap_spool_new(q->dir, &names, q->segment_bytes);
-    q->next = kap_spool_head(q->spool);
-    q->end = kap_spool_tail(q->spool);
+    q->spool = existing ? existing : kap_spool_new(q->dir, &names, q->segment_bytes);
+    q->backlog_start = kap_spool_head(q->spool);
+    q->backlog_end = kap_spool_tail(q->spool);
     kap_spool_stats(q->spool, &f);
-    q->backlog = f.points;
-    q->behind = kap_queue_has_backlog(q);
-    if (q->backlog)
-        owe(q, NULL, q->backlog);
-    KAP_AUTO_FREE char *aside = kap_asprintf("%s/aside", q->dir);
-    if (kap_spool_open(aside, q->segment_bytes, &names, &q->aside, NULL) != KAP_OK)
-        q->aside = NULL;
+    q->backlog_points = f.points;
+    q->is_lagging = kap_queue_has_backlog(q);
+    if (q->backlog_points)
+        append_completion(q, NULL, q->backlog_points);
+    KAP_AUTO_FREE char *rejected_dir = kap_asprintf("%s/aside", q->dir);
+    if (kap_spool_open(rejected_dir, q->segment_bytes, &names, &q->rejected_spool, NULL) != KAP_OK)
+        q->rejected_spool = NULL;
 }
 
 void kap_queue_free_spill(struct kap_write_queue *q)
 {
-    for (; q->owed_at < q->nowed; q->owed_at++)
-        kap_completion_unref(q->owed[q->owed_at].receipt);
-    kap_free(q->owed);
+    for (; q->completions_head < q->ncompletions; q->completions_head++)
+        kap_completion_unref(q->completions[q->completions_head].completion);
+    kap_free(q->completions);
     kap_spool_close(q->spool);
-    kap_spool_close(q->aside);
-    kap_buf_done(&q->text);
+    kap_spool_close(q->rejected_spool);
+    kap_buf_done(&q->scratch);
     kap_free(q->dir);
 }
 
 /* --- giving up --- */
 
 /* Up to a place, and only what came before a time. */
-static int64_t lose(struct kap_write_queue *q, struct kap_seglog_place end, int64_t before_ns, const char *reason)
+static int64_t drop_from_backlog(struct kap_write_queue *q, struct kap_seglog_position end, int64_t before_ns,
+                                 const char *reason)
 {
     struct kap_write_range lost = { 0 };
     struct kap_spool_record r;
-    for (struct kap_seglog_place at = q->next; kap_spool_read(q->spool, &at, end, &q->text, &r); q->next = at) {
-        if (r.came_ns >= before_ns)
+    for (struct kap_seglog_position at = q->backlog_start; kap_spool_read(q->spool, &at, end, &q->scratch, &r);
+         q->backlog_start = at) {
+        if (r.queued_ns >= before_ns)
             break;
         kap_write_range_add(&lost, &(struct kap_write_range){ r.points, r.first_ns, r.last_ns });
     }
-    kap_queue_pay(q, lost.points, lost.points);
-    q->backlog = kap_queue_has_backlog(q) ? q->backlog - lost.points : 0;
+    kap_queue_complete_spooled(q, lost.points, lost.points);
+    q->backlog_points = kap_queue_has_backlog(q) ? q->backlog_points - lost.points : 0;
     q->stats.dropped += lost.points;
     kap_queue_log_loss(q, &lost, kap_str(reason));
-    kap_queue_settle(q);
+    kap_queue_trim_spool(q);
     return lost.points;
 }
 
 /* What is on disk and not under way is there alone again. */
-static void unload(struct kap_write_queue *q)
+static void return_to_backlog(struct kap_write_queue *q)
 {
-    struct kap_write_entries back = { 0 };
-    if (!q->busy) {
-        kap_write_entries_prepend(&q->unit, &q->waiting);
+    struct kap_write_entries reversed = { 0 };
+    if (!q->is_sending) {
+        kap_write_entries_prepend(&q->batch, &q->waiting);
         kap_write_entries_prepend(&q->suspect, &q->waiting);
     }
-    while (q->waiting.first && q->waiting.first->has_place &&
-           (q->waiting.first->loaded || q->waiting.first->stored == q->waiting.first->lines.n)) {
+    while (q->waiting.first && q->waiting.first->has_position &&
+           (q->waiting.first->is_loaded || q->waiting.first->stored_bytes == q->waiting.first->lines.n)) {
         struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
-        e->next = back.first; /* the last one first */
-        back.first = e;
+        e->next = reversed.first; /* the last one first */
+        reversed.first = e;
     }
-    while (back.first) {
-        struct kap_write_entry *e = back.first;
-        back.first = e->next;
-        if (!e->loaded)
-            owe_first(q, e->receipt, e->range.points);
+    while (reversed.first) {
+        struct kap_write_entry *e = reversed.first;
+        reversed.first = e->next;
+        if (!e->is_loaded)
+            prepend_completion(q, e->completion, e->range.points);
         if (!kap_queue_has_backlog(q)) {
-            q->next = e->place;
-            q->end = kap_spool_tail(q->spool);
-        } else if (kap_seglog_place_cmp(e->place, q->next) < 0) {
-            q->next = e->place;
+            q->backlog_start = e->position;
+            q->backlog_end = kap_spool_tail(q->spool);
+        } else if (kap_seglog_position_cmp(e->position, q->backlog_start) < 0) {
+            q->backlog_start = e->position;
         }
-        q->backlog += e->range.points;
+        q->backlog_points += e->range.points;
         kap_write_entry_free(e);
     }
 }
@@ -370,18 +377,18 @@ bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason)
 {
     if (!q->spool)
         return false;
-    unload(q);
+    return_to_backlog(q);
     if (!kap_queue_has_backlog(q))
         return false;
-    struct kap_seglog_place until = { .segment = q->next.segment + 1 };
-    if (kap_seglog_place_cmp(q->end, until) < 0)
-        until = q->end;
-    for (struct kap_write_entry *e = q->unit.first; e; e = e->next) /* what is under way does not hold the file */
-        e->has_place = e->has_place && kap_seglog_place_cmp(e->place, until) >= 0;
-    (void)lose(q, until, INT64_MAX, reason);
-    if (kap_seglog_place_cmp(q->next, until) < 0)
-        q->next = until;
-    kap_queue_settle(q);
+    struct kap_seglog_position until = { .segment = q->backlog_start.segment + 1 };
+    if (kap_seglog_position_cmp(q->backlog_end, until) < 0)
+        until = q->backlog_end;
+    for (struct kap_write_entry *e = q->batch.first; e; e = e->next) /* what is under way does not hold the file */
+        e->has_position = e->has_position && kap_seglog_position_cmp(e->position, until) >= 0;
+    (void)drop_from_backlog(q, until, INT64_MAX, reason);
+    if (kap_seglog_position_cmp(q->backlog_start, until) < 0)
+        q->backlog_start = until;
+    kap_queue_trim_spool(q);
     return true;
 }
 
@@ -389,67 +396,67 @@ int64_t kap_write_queue_expire(struct kap_write_queue *q, int64_t before_ns, con
 {
     struct kap_write_queue_stats st;
     kap_write_queue_stats(q, &st);
-    if (!q->spool || st.came_ns == 0 || st.came_ns >= before_ns)
+    if (!q->spool || st.oldest_ns == 0 || st.oldest_ns >= before_ns)
         return 0;
-    unload(q);
-    return kap_queue_has_backlog(q) ? lose(q, q->end, before_ns, reason) : 0;
+    return_to_backlog(q);
+    return kap_queue_has_backlog(q) ? drop_from_backlog(q, q->backlog_end, before_ns, reason) : 0;
 }
 
 /* --- what was refused --- */
 
-bool kap_queue_put_aside(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *of,
-                         const struct kap_write_range *range, struct kap_str why)
+bool kap_queue_store_rejected(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *entry,
+                              const struct kap_write_range *range, struct kap_str why)
 {
     const struct kap_spool_names names = { kap_str(q->cluster), kap_sym_str(q->db), kap_sym_str(q->rp) };
-    struct kap_seglog_place at;
+    struct kap_seglog_position at;
     struct kap_spool_stats f;
     if (!q->spool)
         return false;
-    if (!q->aside) {
+    if (!q->rejected_spool) {
         KAP_AUTO_FREE char *dir = kap_asprintf("%s/aside", q->dir);
         (void)mkdir(q->dir, 0700);
-        q->aside = kap_spool_new(dir, &names, q->segment_bytes);
+        q->rejected_spool = kap_spool_new(dir, &names, q->segment_bytes);
     }
-    if (!append(q, lines, of, range, q->aside, why, &at))
+    if (!append_record(q, lines, entry, range, q->rejected_spool, why, &at))
         return false;
     kap_log(KAP_LOG_ERROR, "influxdb", "InfluxDB refused points: they are set aside", kap_kv_s("cluster", q->cluster),
             kap_kv_n("database", kap_sym_str(q->db)), kap_kv_n("retention_policy", kap_sym_str(q->rp)),
             kap_kv_i("points", range->points), kap_kv_n("err", kap_str_trim(why)));
-    for (kap_spool_stats(q->aside, &f); f.bytes > ASIDE_BYTES; kap_spool_stats(q->aside, &f))
-        kap_spool_done(q->aside, kap_spool_second(q->aside));
+    for (kap_spool_stats(q->rejected_spool, &f); f.bytes > REJECTED_MAX_BYTES; kap_spool_stats(q->rejected_spool, &f))
+        kap_spool_release(q->rejected_spool, kap_spool_second_segment(q->rejected_spool));
     return true;
 }
 
-int64_t kap_write_queue_forget(struct kap_write_queue *q)
+int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q)
 {
     struct kap_spool_stats f = { 0 };
-    if (q->aside) {
-        kap_spool_stats(q->aside, &f);
-        kap_spool_done(q->aside, kap_spool_tail(q->aside));
+    if (q->rejected_spool) {
+        kap_spool_stats(q->rejected_spool, &f);
+        kap_spool_release(q->rejected_spool, kap_spool_tail(q->rejected_spool));
     }
     return f.points;
 }
 
-int64_t kap_write_queue_retry(struct kap_write_queue *q)
+int64_t kap_write_queue_retry_rejected(struct kap_write_queue *q)
 {
     struct kap_spool_record r;
-    struct kap_seglog_place placed;
+    struct kap_seglog_position appended_at;
     int64_t points = 0;
-    kap_write_queue_hurry(q);
-    if (!q->aside || !spill(q))
+    kap_write_queue_skip_backoff(q);
+    if (!q->rejected_spool || !spill_to_backlog(q))
         return 0;
-    const struct kap_seglog_place end = kap_spool_tail(q->aside);
-    for (struct kap_seglog_place at = kap_spool_head(q->aside); kap_spool_read(q->aside, &at, end, &q->text, &r);
-         kap_spool_done(q->aside, at)) {
+    const struct kap_seglog_position end = kap_spool_tail(q->rejected_spool);
+    for (struct kap_seglog_position at = kap_spool_head(q->rejected_spool);
+         kap_spool_read(q->rejected_spool, &at, end, &q->scratch, &r); kap_spool_release(q->rejected_spool, at)) {
         r.note = KAP_STR("");
-        if (kap_spool_append(q->spool, &r, &placed, NULL) != KAP_OK)
+        if (kap_spool_append(q->spool, &r, &appended_at, NULL) != KAP_OK)
             break;
         if (!kap_queue_has_backlog(q))
-            q->next = placed;
-        q->end = kap_spool_tail(q->spool);
-        q->backlog += r.points;
+            q->backlog_start = appended_at;
+        q->backlog_end = kap_spool_tail(q->spool);
+        q->backlog_points += r.points;
         points += r.points;
-        owe(q, NULL, r.points);
+        append_completion(q, NULL, r.points);
     }
     return points;
 }

@@ -16,8 +16,8 @@ struct kap_prometheus {
     const struct kap_prometheus_store *store;
     struct curl_slist *headers;
     uint64_t max_bytes;
-    _Atomic size_t url; /* the one that has answered last */
-    kap_mutex lock;     /* Protects the idle handles. There are as many as queries have run at a time. */
+    _Atomic size_t url_index; /* the one that has answered last */
+    kap_mutex lock;           /* Protects the idle handles. There are as many as queries have run at a time. */
     CURL **idle;
     size_t nidle, idle_cap;
 };
@@ -80,10 +80,10 @@ struct request {
     struct kap_buf *body;
     uint64_t max_bytes;
     bool is_too_large;
-    char why[CURL_ERROR_SIZE];
+    char curl_error[CURL_ERROR_SIZE];
 };
 
-static size_t keep_piece(char *piece, size_t size, size_t n, void *request)
+static size_t on_response_data(char *piece, size_t size, size_t n, void *request)
 {
     struct request *r = request;
     r->is_too_large = r->body->n + size * n > r->max_bytes;
@@ -142,13 +142,13 @@ static void set_options(CURL *h, const struct kap_prometheus *p, struct request 
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(s->timeout_ns / KAP_MS));
     curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->form.n);
     curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->form.p);
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep_piece);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->curl_error);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_response_data);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
 }
 
-static enum kap_status ask_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
-                               struct kap_prometheus_result *ret, struct kap_error *err)
+static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
+                                 struct kap_prometheus_result *ret, struct kap_error *err)
 {
     CURL *h = take_handle(p);
     long status = 0;
@@ -164,10 +164,10 @@ static enum kap_status ask_url(struct kap_prometheus *p, struct kap_str url, str
         return kap_fail(err, KAP_ELIMIT, "the response is larger than max-response-size = \"%.*s\" of [[prometheus]]",
                         KAP_STR_ARG(p->store->max_response_size));
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, r->why));
+        return kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
     if (status == 200)
         return kap_prometheus_read_result(kap_buf_str(r->body), ret, err);
-    (void)kap_prometheus_read_refusal(status, kap_buf_str(r->body), err);
+    (void)kap_prometheus_read_error(status, kap_buf_str(r->body), err);
     return status == 400 || status == 422 ? KAP_EINVAL : KAP_EIO;
 }
 
@@ -176,15 +176,15 @@ enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct 
 {
     KAP_AUTO_BUF struct kap_buf form = { 0 };
     const struct kap_strings urls = p->store->urls;
-    const size_t first = atomic_load(&p->url);
+    const size_t first = atomic_load(&p->url_index);
     enum kap_status st = KAP_EIO;
     *ret = (struct kap_prometheus_result){ 0 };
     write_form(q, &form);
     for (size_t i = 0; i < urls.n && st == KAP_EIO; i++) {
         struct request r = { .query = q, .form = kap_buf_str(&form), .body = body, .max_bytes = p->max_bytes };
-        st = ask_url(p, kap_str_trim(urls.v[(first + i) % urls.n]), &r, ret, err);
+        st = query_url(p, kap_str_trim(urls.v[(first + i) % urls.n]), &r, ret, err);
         if (st == KAP_OK && i > 0)
-            atomic_store(&p->url, (first + i) % urls.n);
+            atomic_store(&p->url_index, (first + i) % urls.n);
     }
     return st;
 }

@@ -117,14 +117,14 @@ enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prome
     json_t *response = NULL;
     *ret = (struct kap_prometheus_result){ 0 };
     if (kap_http_is_page(body))
-        return kap_fail(err, KAP_EIO, "the response is a web page: %.*s", KAP_STR_ARG(kap_http_words(body)));
+        return kap_fail(err, KAP_EIO, "the response is a web page: %.*s", KAP_STR_ARG(kap_http_error_text(body)));
     if (kap_json_read(body, &response, err) != KAP_OK) {
         (void)kap_wrap(err, "the response is no JSON");
         return KAP_EIO;
     }
     enum kap_status st = kap_str_is(kap_json_get_str(response, "status"), "success")
                              ? check_complete(response, err)
-                             : kap_prometheus_read_refusal(200, body, err);
+                             : kap_prometheus_read_error(200, body, err);
     if (st == KAP_OK)
         st = read_data(json_object_get(response, "data"), ret, err);
     if (st != KAP_OK)
@@ -141,12 +141,12 @@ void kap_prometheus_result_done(struct kap_prometheus_result *r)
     *r = (struct kap_prometheus_result){ 0 };
 }
 
-enum kap_status kap_prometheus_read_refusal(long status, struct kap_str body, struct kap_error *err)
+enum kap_status kap_prometheus_read_error(long status, struct kap_str body, struct kap_error *err)
 {
     json_t *response = json_loadb(body.p, body.n, 0, NULL);
     struct kap_str why = kap_json_get_str(response, "error");
     if (why.n == 0) {
-        why = kap_str_trim(kap_http_words(body));
+        why = kap_str_trim(kap_http_error_text(body));
         why.n = KAP_MIN(why.n, REASON_BYTES);
     }
     (void)kap_fail(err, KAP_EINVAL, "HTTP status %ld%s%.*s", status, why.n ? ": " : "", KAP_STR_ARG(why));

@@ -19,6 +19,6 @@ enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prome
                                            struct kap_error *err);
 void kap_prometheus_result_done(struct kap_prometheus_result *r);
 /* Returns KAP_EINVAL with the reason of a response whose status is not 200. */
-enum kap_status kap_prometheus_read_refusal(long status, struct kap_str body, struct kap_error *err);
+enum kap_status kap_prometheus_read_error(long status, struct kap_str body, struct kap_error *err);
 
 #endif

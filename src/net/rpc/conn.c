@@ -20,11 +20,11 @@ void kap_rpc_call_end(struct kap_rpc_net *net, struct call *call, enum kap_statu
     else
         call->fn(call->ctx, status, bytes, err);
     kap_free(call);
-    if (c && c->one_call)
-        c->queued_close = true;
+    if (c && c->is_one_call)
+        c->is_close_queued = true;
 }
 
-struct call *kap_rpc_next_call_of(struct kap_rpc_net *net, const struct conn *c)
+struct call *kap_rpc_conn_find_call(struct kap_rpc_net *net, const struct conn *c)
 {
     struct call *call = net->calls;
     while (call && call->conn != c)
@@ -34,7 +34,7 @@ struct call *kap_rpc_next_call_of(struct kap_rpc_net *net, const struct conn *c)
 
 static void fail_calls(struct kap_rpc_net *net, const struct conn *c, const struct kap_error *err)
 {
-    for (struct call *call; (call = kap_rpc_next_call_of(net, c));)
+    for (struct call *call; (call = kap_rpc_conn_find_call(net, c));)
         kap_rpc_call_end(net, call, err->status, KAP_STR(""), err);
 }
 
@@ -73,11 +73,11 @@ void kap_rpc_net_unref(struct kap_rpc_net *net)
 static void conn_release(struct conn *c)
 {
     struct kap_rpc_net *net = c->net;
-    if (--c->holds > 0)
+    if (--c->refs > 0)
         return;
     kap_tls_stream_free(c->tls);
-    kap_buf_done(&c->expected);
-    kap_buf_done(&c->waiting);
+    kap_buf_done(&c->expected_key);
+    kap_buf_done(&c->early_frames);
     kap_buf_done(&c->in);
     kap_buf_done(&c->out);
     kap_buf_done(&c->on_wire);
@@ -92,18 +92,18 @@ static void on_closed(uv_handle_t *h)
 }
 
 /* An attempt without any response counts as part of the pause. Otherwise the end of a partition would go unnoticed for both. */
-static void peer_dial_later(struct peer *p, const struct conn *ended)
+static void schedule_redial(struct peer *p, const struct conn *ended)
 {
-    p->dial_at = (ended->open ? kap_rpc_now_ns() : ended->opened_ns) + p->pause_ns;
+    p->dial_at_ns = (ended->is_open ? kap_rpc_now_ns() : ended->opened_ns) + p->pause_ns;
     p->pause_ns = KAP_MIN(2 * p->pause_ns, KAP_RPC_DIAL_MAX_NS);
 }
 
 void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
 {
     struct kap_rpc_net *net = c->net;
-    if (c->closing)
+    if (c->is_closing)
         return;
-    c->closing = true;
+    c->is_closing = true;
     struct kap_error err;
     kap_fail(&err, KAP_EIO, "%s", why);
     drop_inbound(net, c);
@@ -114,24 +114,25 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
     if (c->next)
         c->next->prev = c->prev;
     net->n_conns--;
-    struct peer *link = c->link, *dialling = c->dialling;
+    struct peer *link = c->linked_peer, *dialling = c->dialled_peer;
     if (link && link->link == c) {
         link->link = NULL;
-        peer_dial_later(link, c);
+        schedule_redial(link, c);
         net->stats.links--;
     }
     if (dialling && dialling->dialling == c) {
         dialling->dialling = NULL;
-        peer_dial_later(dialling, c);
+        schedule_redial(dialling, c);
     }
     uv_close((uv_handle_t *)&c->tcp, on_closed);
-    if (c->resolving)
+    if (c->is_resolving)
         uv_cancel((uv_req_t *)&c->resolve);
     fail_calls(net, c, &err);
-    if (net->closing)
+    if (net->is_closing)
         return;
     if (net->io.trace)
-        net->io.trace(net->io.ctx, kap_str(c->address ? c->address : ""), kap_str(c->hello.member_id), c->dialled, why);
+        net->io.trace(net->io.ctx, kap_str(c->address ? c->address : ""), kap_str(c->hello.member_id), c->is_outgoing,
+                      why);
     if (link || (dialling && !dialling->link))
         net->io.link(net->io.ctx, kap_str(link ? link->id : dialling->id), false, hard, why);
 }
@@ -140,24 +141,24 @@ static void on_written(uv_write_t *req, int status);
 
 static void conn_flush(struct conn *c)
 {
-    if (c->writing || !c->open || c->closing || c->out.n == 0)
+    if (c->is_writing || !c->is_open || c->is_closing || c->out.n == 0)
         return;
     const struct kap_buf done = c->on_wire;
     c->on_wire = c->out;
     c->out = done;
     kap_buf_reset(&c->out);
     uv_buf_t b = uv_buf_init(c->on_wire.p, (unsigned)c->on_wire.n);
-    c->writing = true;
+    c->is_writing = true;
     c->net->stats.bytes_out += c->on_wire.n;
     if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &b, 1, on_written) != 0)
-        c->writing = false; /* the read side reports the end */
+        c->is_writing = false; /* the read side reports the end */
 }
 
 static void on_written(uv_write_t *req, int status)
 {
     struct conn *c = req->data;
-    c->writing = false;
-    if (c->closing)
+    c->is_writing = false;
+    if (c->is_closing)
         return;
     if (status < 0) {
         kap_rpc_conn_close(c, status == UV_ECONNRESET || status == UV_EPIPE, uv_strerror(status));
@@ -166,59 +167,59 @@ static void on_written(uv_write_t *req, int status)
     conn_flush(c);
 }
 
-size_t kap_rpc_conn_queued(const struct conn *c)
+size_t kap_rpc_conn_queued_bytes(const struct conn *c)
 {
-    return c->waiting.n + c->out.n + (c->writing ? c->on_wire.n : 0);
+    return c->early_frames.n + c->out.n + (c->is_writing ? c->on_wire.n : 0);
 }
 
 /* A peer that does not read its answers must not fill our memory. Queues to members have their own limit, which
  * their senders check. */
-static bool too_much_unread(const struct conn *c)
+static bool has_too_much_queued(const struct conn *c)
 {
-    const size_t queued = kap_rpc_conn_queued(c);
+    const size_t queued = kap_rpc_conn_queued_bytes(c);
     return c->welcome == KAP_WELCOME_MEMBER ? queued > 2 * (size_t)KAP_RPC_QUEUE_BYTES
-                                            : !c->dialled && queued > KAP_RPC_STRANGER_QUEUE_BYTES;
+                                            : !c->is_outgoing && queued > KAP_RPC_STRANGER_QUEUE_BYTES;
 }
 
 /* Every byte on its way out passes here. */
-static void seal_stream(struct conn *c, struct kap_str plain)
+static void queue_output(struct conn *c, struct kap_str plain)
 {
     struct kap_error err;
     if (!c->tls)
         kap_buf_add(&c->out, plain);
-    else if (kap_tls_stream_seal(c->tls, plain, &c->out, &err) != KAP_OK)
+    else if (kap_tls_stream_encrypt(c->tls, plain, &c->out, &err) != KAP_OK)
         kap_rpc_conn_close(c, false, err.msg);
 }
 
 /* Only the beginning of the body is copied behind the header, so that a short frame is one TLS record. */
-static void seal_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
-                       struct kap_str body)
+static void queue_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
+                        struct kap_str body)
 {
     char first[4096];
     const size_t n = KAP_MIN(body.n, sizeof first - KAP_RPC_HEADER_BYTES);
     kap_rpc_header_put(first, type, channel, id, body.n);
     if (n)
         memcpy(first + KAP_RPC_HEADER_BYTES, body.p, n);
-    seal_stream(c, kap_strn(first, KAP_RPC_HEADER_BYTES + n));
-    if (n < body.n && !c->closing)
-        seal_stream(c, kap_strn(body.p + n, body.n - n));
+    queue_output(c, kap_strn(first, KAP_RPC_HEADER_BYTES + n));
+    if (n < body.n && !c->is_closing)
+        queue_output(c, kap_strn(body.p + n, body.n - n));
 }
 
 void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body)
 {
-    if (c->closing)
+    if (c->is_closing)
         return;
-    if (c->secure)
-        seal_frame(c, type, channel, id, body);
+    if (c->is_ready)
+        queue_frame(c, type, channel, id, body);
     else
-        kap_rpc_frame_put(&c->waiting, type, channel, id, body);
-    if (too_much_unread(c))
+        kap_rpc_frame_put(&c->early_frames, type, channel, id, body);
+    if (has_too_much_queued(c))
         kap_rpc_conn_close(c, false, "it does not read what it asked for");
     conn_flush(c);
 }
 
-void kap_rpc_ip_text(const struct conn *c, bool own_end, char ret[KAP_IP_BYTES])
+void kap_rpc_conn_get_ip(const struct conn *c, bool own_end, char ret[KAP_IP_BYTES])
 {
     static const char mapped[] = "::ffff:"; /* IPv4 through a socket of IPv6 */
     struct sockaddr_storage ss;
@@ -236,10 +237,10 @@ void kap_rpc_conn_send_hello(struct conn *c)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_rpc_hello hello = c->net->hello;
-    hello.one_call = c->one_call;
-    kap_rpc_ip_text(c, false, hello.peer_ip);
+    hello.is_one_call = c->is_one_call;
+    kap_rpc_conn_get_ip(c, false, hello.peer_ip);
     kap_rpc_hello_put(&b, &hello);
-    c->said_hello = true;
+    c->has_sent_hello = true;
     kap_rpc_conn_send(c, KAP_RPC_HELLO, KAP_RPC_NONE, 0, kap_buf_str(&b));
 }
 
@@ -255,9 +256,9 @@ struct conn *kap_rpc_conn_new(struct kap_rpc_net *net)
 {
     struct conn *c = KAP_NEW(struct conn);
     c->net = net;
-    c->holds = 1;
+    c->refs = 1;
     c->tcp.data = c->connect.data = c->resolve.data = c->write.data = c;
-    c->opened_ns = c->heard_ns = kap_rpc_now_ns();
+    c->opened_ns = c->active_ns = kap_rpc_now_ns();
     c->welcome = KAP_WELCOME_STRANGER;
     uv_tcp_init(net->config.loop, &c->tcp);
     c->next = net->conns;
@@ -269,9 +270,9 @@ struct conn *kap_rpc_conn_new(struct kap_rpc_net *net)
     return c;
 }
 
-void kap_rpc_conn_part(struct conn *c, const char *why)
+void kap_rpc_conn_shutdown(struct conn *c, const char *why)
 {
-    if (c->secure && !c->one_call)
+    if (c->is_ready && !c->is_one_call)
         kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_ESTATE, why);
     kap_rpc_conn_close(c, false, why);
 }
@@ -279,78 +280,77 @@ void kap_rpc_conn_part(struct conn *c, const char *why)
 /* ---- secure ---- */
 
 /* Is it whom we dialled? */
-static bool is_expected(struct conn *c)
+static bool verify_peer_key(struct conn *c)
 {
     char wanted[KAP_FINGERPRINT_BYTES], shown[KAP_FINGERPRINT_BYTES];
     const struct kap_str key = kap_tls_stream_peer_key(c->tls);
-    if (c->expected.n == 0 || kap_str_eq(kap_buf_str(&c->expected), key))
+    if (c->expected_key.n == 0 || kap_str_eq(kap_buf_str(&c->expected_key), key))
         return true;
     KAP_AUTO_FREE char *why = kap_asprintf("refused: at %s answers the key %s, not the %s that was vouched for",
                                            c->address, kap_key_fingerprint(key, shown),
-                                           kap_key_fingerprint(kap_buf_str(&c->expected), wanted));
+                                           kap_key_fingerprint(kap_buf_str(&c->expected_key), wanted));
     c->net->stats.refused++;
-    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialling ? c->dialling->id : c->address));
+    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialled_peer ? c->dialled_peer->id : c->address));
     kap_rpc_conn_close(c, false, why);
     return false;
 }
 
 /* From here on frames flow: hello, then what waited. */
-static void conn_secure(struct conn *c)
+static void make_ready(struct conn *c)
 {
     if (c->tls) {
         c->net->stats.handshakes++;
-        if (!is_expected(c))
+        if (!verify_peer_key(c))
             return;
     }
-    struct kap_buf waiting = c->waiting;
-    c->waiting = (struct kap_buf){ 0 };
-    c->secure = true;
+    struct kap_buf waiting = c->early_frames;
+    c->early_frames = (struct kap_buf){ 0 };
+    c->is_ready = true;
     kap_rpc_conn_send_hello(c);
-    if (waiting.n && !c->closing)
-        seal_stream(c, kap_buf_str(&waiting));
+    if (waiting.n && !c->is_closing)
+        queue_output(c, kap_buf_str(&waiting));
     kap_buf_done(&waiting);
     conn_flush(c);
 }
 
-static void handshake_failed(struct conn *c, const char *why)
+static void fail_handshake(struct conn *c, const char *why)
 {
     c->net->stats.bad_handshakes++;
     conn_flush(c); /* the alert says why */
-    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialling ? c->dialling->id : c->address));
+    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialled_peer ? c->dialled_peer->id : c->address));
     kap_rpc_conn_close(c, false, why);
 }
 
 /* Every byte on its way in passes here. False: the connection is closed. */
-static bool open_stream(struct conn *c, struct kap_str bytes)
+static bool decrypt_input(struct conn *c, struct kap_str bytes)
 {
     struct kap_error err;
-    const bool first = !c->heard;
-    c->heard = true;
+    const bool first = !c->has_received;
+    c->has_received = true;
     if (first && bytes.n && (bytes.p[0] == KAP_TLS_FIRST_BYTE) != (c->tls != NULL)) {
-        handshake_failed(c, c->tls
-                                ? "refused: it does not use TLS; is that an RPC port, and no member set to plain text?"
-                                : "refused: it uses TLS, and [rpc] plain-text is set here");
+        fail_handshake(c, c->tls ? "refused: it does not use TLS; is that an RPC port, and no member set to plain text?"
+                                 : "refused: it uses TLS, and [rpc] plain-text is set here");
         return false;
     }
     if (!c->tls) {
         kap_buf_add(&c->in, bytes);
         return true;
     }
-    const bool was_ready = kap_tls_stream_ready(c->tls);
-    if (kap_tls_stream_open(c->tls, bytes, &c->in, &c->out, &err) != KAP_OK) {
-        if (c->secure)
-            kap_rpc_bad_peer(c, err.msg);
+    const bool was_ready = kap_tls_stream_is_ready(c->tls);
+    if (kap_tls_stream_decrypt(c->tls, bytes, &c->in, &c->out, &err) != KAP_OK) {
+        if (c->is_ready)
+            kap_rpc_conn_reject(c, err.msg);
         else
-            handshake_failed(c, err.msg);
+            fail_handshake(c, err.msg);
         return false;
     }
-    if (!was_ready && kap_tls_stream_ready(c->tls))
-        conn_secure(c);
+    if (!was_ready && kap_tls_stream_is_ready(c->tls))
+        make_ready(c);
     conn_flush(c);
-    return !c->closing;
+    return !c->is_closing;
 }
 
-static void on_alloc(uv_handle_t *h, size_t wanted, uv_buf_t *ret)
+static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 {
     struct conn *c = h->data;
     *ret = uv_buf_init(c->net->read_buffer, KAP_RPC_READ_BYTES);
@@ -359,16 +359,16 @@ static void on_alloc(uv_handle_t *h, size_t wanted, uv_buf_t *ret)
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = s->data;
-    if (c->closing)
+    if (c->is_closing)
         return;
     if (n < 0) {
         kap_rpc_conn_close(c, n == UV_ECONNRESET || n == UV_EOF,
                            n == UV_EOF ? "closed by the peer" : uv_strerror((int)n));
         return;
     }
-    c->heard_ns = kap_rpc_now_ns();
+    c->active_ns = kap_rpc_now_ns();
     c->net->stats.bytes_in += (uint64_t)n;
-    if (n > 0 && open_stream(c, kap_strn(buf->base, (size_t)n)))
+    if (n > 0 && decrypt_input(c, kap_strn(buf->base, (size_t)n)))
         kap_rpc_read_frames(c);
 }
 
@@ -382,19 +382,19 @@ static void limit_retransmission_pause(const struct conn *c)
         (void)setsockopt(fd, IPPROTO_TCP, OPTION_RTO_MAX_MS, &lowest_ms, sizeof lowest_ms);
 }
 
-void kap_rpc_conn_opened(struct conn *c)
+void kap_rpc_conn_start(struct conn *c)
 {
     struct kap_error err;
-    c->open = true;
-    c->opened_ns = c->heard_ns = kap_rpc_now_ns();
+    c->is_open = true;
+    c->opened_ns = c->active_ns = kap_rpc_now_ns();
     uv_tcp_nodelay(&c->tcp, 1);
     limit_retransmission_pause(c);
     if (c->net->config.tls)
-        c->tls = kap_tls_stream_new(c->net->config.tls, c->dialled);
+        c->tls = kap_tls_stream_new(c->net->config.tls, c->is_outgoing);
     uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
     if (!c->tls)
-        conn_secure(c);
-    else if (c->dialled && kap_tls_stream_open(c->tls, KAP_STR(""), &c->in, &c->out, &err) != KAP_OK)
+        make_ready(c);
+    else if (c->is_outgoing && kap_tls_stream_decrypt(c->tls, KAP_STR(""), &c->in, &c->out, &err) != KAP_OK)
         kap_rpc_conn_close(c, false, err.msg);
     conn_flush(c);
 }
@@ -404,20 +404,20 @@ void kap_rpc_conn_opened(struct conn *c)
 static void on_connected(uv_connect_t *req, int status)
 {
     struct conn *c = req->data;
-    if (c->closing)
+    if (c->is_closing)
         return;
     if (status == 0)
-        kap_rpc_conn_opened(c);
+        kap_rpc_conn_start(c);
     else if (!kap_rpc_conn_dial_next(c))
         kap_rpc_conn_close(c, status == UV_ECONNREFUSED || status == UV_ECONNRESET, uv_strerror(status));
 }
 
-static const struct addrinfo *pick(struct conn *c, const struct addrinfo *found)
+static const struct addrinfo *pick_address(struct conn *c, const struct addrinfo *found)
 {
     unsigned n = 0;
     for (const struct addrinfo *i = found; i; i = i->ai_next)
         n++;
-    c->more = c->attempt + 1 < n;
+    c->has_more_addresses = c->attempt + 1 < n;
     const struct addrinfo *at = found;
     for (unsigned i = c->attempt % n; i > 0; i--)
         at = at->ai_next;
@@ -427,13 +427,13 @@ static const struct addrinfo *pick(struct conn *c, const struct addrinfo *found)
 static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
 {
     struct conn *c = req->data;
-    c->resolving = false;
-    if (!c->closing && status < 0) {
+    c->is_resolving = false;
+    if (!c->is_closing && status < 0) {
         KAP_AUTO_FREE char *why = kap_asprintf("the name cannot be resolved on this machine (%s)",
                                                status == UV_EAI_NONAME ? "unknown host" : uv_strerror(status));
         kap_rpc_conn_close(c, false, why);
-    } else if (!c->closing) {
-        const int code = uv_tcp_connect(&c->connect, &c->tcp, pick(c, found)->ai_addr, on_connected);
+    } else if (!c->is_closing) {
+        const int code = uv_tcp_connect(&c->connect, &c->tcp, pick_address(c, found)->ai_addr, on_connected);
         if (code != 0 && !kap_rpc_conn_dial_next(c))
             kap_rpc_conn_close(c, false, uv_strerror(code));
     }
@@ -446,27 +446,27 @@ struct conn *kap_rpc_dial(struct kap_rpc_net *net, const char *address, struct k
     const struct kap_address to = kap_address_split(kap_str(address));
     KAP_AUTO_FREE char *host = kap_strndup(to.name.p, to.name.n);
     struct conn *c = kap_rpc_conn_new(net);
-    c->dialled = true;
+    c->is_outgoing = true;
     c->attempt = attempt;
     c->address = kap_strdup(address);
-    kap_buf_add(&c->expected, expected);
+    kap_buf_add(&c->expected_key, expected);
     const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM };
-    c->resolving = to.port.n && uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL,
-                                               to.port.p, &hints) == 0;
-    c->holds += c->resolving;
+    c->is_resolving = to.port.n && uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL,
+                                                  to.port.p, &hints) == 0;
+    c->refs += c->is_resolving;
     return c;
 }
 
 bool kap_rpc_conn_dial_next(struct conn *c)
 {
     struct kap_rpc_net *net = c->net;
-    if (!c->one_call || !c->more || c->open || net->closing)
+    if (!c->is_one_call || !c->has_more_addresses || c->is_open || net->is_closing)
         return false;
-    struct conn *next = kap_rpc_dial(net, c->address, kap_buf_str(&c->expected), c->attempt + 1);
-    const struct kap_buf waiting = next->waiting;
-    next->one_call = true;
-    next->waiting = c->waiting;
-    c->waiting = waiting;
+    struct conn *next = kap_rpc_dial(net, c->address, kap_buf_str(&c->expected_key), c->attempt + 1);
+    const struct kap_buf waiting = next->early_frames;
+    next->is_one_call = true;
+    next->early_frames = c->early_frames;
+    c->early_frames = waiting;
     for (struct call *call = net->calls; call; call = call->next)
         if (call->conn == c)
             call->conn = next;

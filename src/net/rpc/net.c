@@ -14,52 +14,53 @@ enum { TICK_MS = 250, BACKLOG = 128 };
 /* ---- time ---- */
 
 /* That the peer takes what is sent is a sign of life as well: its answer may wait behind megabytes. */
-static void see_progress(struct conn *c, int64_t now)
+static void note_write_progress(struct conn *c, int64_t now)
 {
     const size_t unsent = uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
-    if (unsent < c->unsent)
-        c->heard_ns = now;
-    c->unsent = unsent;
+    if (unsent < c->unsent_bytes)
+        c->active_ns = now;
+    c->unsent_bytes = unsent;
 }
 
 static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
 {
-    const int64_t keep = net->config.keep_alive_ns;
-    if (c->closing)
+    const int64_t keep_alive_ns = net->config.keep_alive_ns;
+    if (c->is_closing)
         return;
-    see_progress(c, now);
-    if (!c->open) {
+    note_write_progress(c, now);
+    if (!c->is_open) {
         if (now - c->opened_ns > net->config.connect_ns && !kap_rpc_conn_dial_next(c))
             kap_rpc_conn_close(c, false, "no connection in time");
-    } else if (!c->heard_hello && now - c->opened_ns > HELLO_NS) {
+    } else if (!c->has_received_hello && now - c->opened_ns > HELLO_NS) {
         kap_rpc_conn_close(c, false, "no hello in time");
-    } else if (c->queued_close && c->part_at <= now && !c->unanswered && !kap_rpc_next_call_of(net, c)) {
-        kap_rpc_conn_part(c, "not needed any more");
-    } else if (c->dialling && c->heard_hello && !c->link && now - c->opened_ns > NOT_ADMITTED_NS) {
-        kap_rpc_conn_part(c, "not admitted as a member");
-    } else if (c->link && now - c->heard_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep) {
+    } else if (c->is_close_queued && c->close_at_ns <= now && !c->open_requests && !kap_rpc_conn_find_call(net, c)) {
+        kap_rpc_conn_shutdown(c, "not needed any more");
+    } else if (c->dialled_peer && c->has_received_hello && !c->linked_peer && now - c->opened_ns > NOT_ADMITTED_NS) {
+        kap_rpc_conn_shutdown(c, "not admitted as a member");
+    } else if (c->linked_peer && now - c->active_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep_alive_ns) {
         kap_rpc_conn_close(c, false, "no sign of life");
-    } else if (c->link && now - c->heard_ns > keep && now - c->pinged_ns > keep) {
+    } else if (c->linked_peer && now - c->active_ns > keep_alive_ns && now - c->pinged_ns > keep_alive_ns) {
         c->pinged_ns = now;
         kap_rpc_conn_send(c, KAP_RPC_PING, KAP_RPC_NONE, 0, KAP_STR(""));
-    } else if (!c->link && !c->one_call && !c->dialling && c->heard_hello && now - c->heard_ns > 60 * KAP_S) {
+    } else if (!c->linked_peer && !c->is_one_call && !c->dialled_peer && c->has_received_hello &&
+               now - c->active_ns > 60 * KAP_S) {
         kap_rpc_conn_close(c, false, "idle stranger");
     }
 }
 
 /* Time in which this process did not get to its connections (it was stopped, or busy) is no silence of theirs. */
-static void forgive_pause(struct kap_rpc_net *net, int64_t now)
+static void compensate_for_pause(struct kap_rpc_net *net, int64_t now)
 {
     const int64_t paused = now - net->ticked_ns - TICK_MS * KAP_MS;
     if (net->ticked_ns > 0 && paused > TICK_MS * KAP_MS)
         for (struct conn *c = net->conns; c; c = c->next) {
-            c->heard_ns += KAP_MIN(paused, now - c->heard_ns);
-            c->part_at += c->part_at ? paused : 0;
+            c->active_ns += KAP_MIN(paused, now - c->active_ns);
+            c->close_at_ns += c->close_at_ns ? paused : 0;
         }
     net->ticked_ns = now;
 }
 
-static struct call *overdue(struct kap_rpc_net *net, uint64_t last_call, int64_t now)
+static struct call *find_overdue_call(struct kap_rpc_net *net, uint64_t last_call, int64_t now)
 {
     struct call *call = net->calls;
     while (call && (call->id > last_call || (call->conn && call->deadline_ns > now)))
@@ -74,8 +75,8 @@ static void on_timer(uv_timer_t *t)
     /* Calls that begin in answers wait for the next turn of the loop: a caller that repeats a failed call at once would
      * stop the loop otherwise. */
     const uint64_t last_call = net->last_call;
-    forgive_pause(net, now);
-    for (struct call *call; (call = overdue(net, last_call, now));) {
+    compensate_for_pause(net, now);
+    for (struct call *call; (call = find_overdue_call(net, last_call, now));) {
         struct kap_error err = call->err;
         if (call->conn)
             kap_fail(&err, KAP_ETIMEOUT, "no response in time");
@@ -87,7 +88,7 @@ static void on_timer(uv_timer_t *t)
     }
     for (size_t i = 0; i < net->n_peers; i++) {
         struct peer *p = net->peers[i];
-        if (p->listed && !p->link && !p->dialling && p->dial_at <= now)
+        if (p->is_listed && !p->link && !p->dialling && p->dial_at_ns <= now)
             kap_rpc_dial_peer(net, p);
     }
 }
@@ -100,12 +101,12 @@ void kap_rpc_net_wake(struct kap_rpc_net *net)
 /* ---- listening ---- */
 
 /* Whom we do not know must not keep members out: of too many strangers the one that came first goes. */
-static void make_room(struct kap_rpc_net *net)
+static void limit_strangers(struct kap_rpc_net *net)
 {
     struct conn *oldest = NULL;
     size_t strangers = 0;
     for (struct conn *c = net->conns; c; c = c->next)
-        if (!c->dialled && !c->link && c->welcome != KAP_WELCOME_MEMBER) {
+        if (!c->is_outgoing && !c->linked_peer && c->welcome != KAP_WELCOME_MEMBER) {
             oldest = c;
             strangers++;
         }
@@ -118,7 +119,7 @@ static void make_room(struct kap_rpc_net *net)
 static void on_connection(uv_stream_t *s, int status)
 {
     struct kap_rpc_net *net = s->data;
-    if (status < 0 || net->closing)
+    if (status < 0 || net->is_closing)
         return;
     struct conn *c = kap_rpc_conn_new(net);
     c->address = kap_strdup("?");
@@ -126,16 +127,16 @@ static void on_connection(uv_stream_t *s, int status)
         kap_rpc_conn_close(c, false, "it was gone at once");
         return;
     }
-    make_room(net);
+    limit_strangers(net);
     char name[KAP_IP_BYTES];
-    kap_rpc_ip_text(c, false, name);
+    kap_rpc_conn_get_ip(c, false, name);
     kap_free(c->address);
     c->address = kap_strdup(name[0] ? name : "?");
-    kap_rpc_conn_opened(c);
+    kap_rpc_conn_start(c);
 }
 
-static enum kap_status resolve_bind(struct kap_rpc_net *net, const char *address, struct sockaddr_storage *ret,
-                                    struct kap_error *err)
+static enum kap_status resolve_bind_address(struct kap_rpc_net *net, const char *address, struct sockaddr_storage *ret,
+                                            struct kap_error *err)
 {
     const struct kap_address a = kap_address_split(kap_str(address));
     KAP_AUTO_FREE char *host = kap_strndup(a.name.p, a.name.n);
@@ -161,7 +162,7 @@ static enum kap_status resolve_bind(struct kap_rpc_net *net, const char *address
 static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, struct kap_error *err)
 {
     struct sockaddr_storage at = { 0 };
-    KAP_TRY(resolve_bind(net, address, &at, err));
+    KAP_TRY(resolve_bind_address(net, address, &at, err));
     int code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
     if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) { /* no IPv6 here */
         const int port = ntohs(((struct sockaddr_in6 *)&at)->sin6_port);
@@ -186,7 +187,7 @@ static void on_net_handle_closed(uv_handle_t *h)
     kap_rpc_net_unref(h->data);
 }
 
-static void copy_to(char *to, size_t size, struct kap_str s)
+static void copy_string(char *to, size_t size, struct kap_str s)
 {
     const size_t n = KAP_MIN(s.n, size - 1);
     if (n)
@@ -206,11 +207,11 @@ enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const s
         net->config.connect_ns = 2 * KAP_S;
     net->hello.version_min = KAP_RPC_PROTOCOL_MIN;
     net->hello.version_max = KAP_RPC_PROTOCOL_MAX;
-    copy_to(net->hello.program, sizeof net->hello.program, KAP_STR(KAP_VERSION));
-    net->hello.zone = kap_tz_hash_local();
-    net->hello.boot = kap_random_system_seed();
-    copy_to(net->hello.member_id, sizeof net->hello.member_id, config->self);
-    copy_to(net->hello.rpc_address, sizeof net->hello.rpc_address, config->advertise);
+    copy_string(net->hello.program, sizeof net->hello.program, KAP_STR(KAP_VERSION));
+    net->hello.zone_hash = kap_tz_hash_local();
+    net->hello.boot_id = kap_random_system_seed();
+    copy_string(net->hello.member_id, sizeof net->hello.member_id, config->self);
+    copy_string(net->hello.rpc_address, sizeof net->hello.rpc_address, config->advertise);
     net->inbound = kap_map_new();
     uv_tcp_init(config->loop, &net->listener);
     uv_timer_init(config->loop, &net->timer);
@@ -231,9 +232,9 @@ void kap_rpc_net_close(struct kap_rpc_net *net)
 {
     struct kap_error err;
     kap_fail(&err, KAP_ESTATE, "shutting down");
-    net->closing = true;
+    net->is_closing = true;
     while (net->conns)
-        kap_rpc_conn_part(net->conns, "shutting down");
+        kap_rpc_conn_shutdown(net->conns, "shutting down");
     while (net->calls)
         kap_rpc_call_end(net, net->calls, err.status, KAP_STR(""), &err);
     uv_close((uv_handle_t *)&net->listener, on_net_handle_closed);
@@ -247,32 +248,32 @@ int kap_rpc_net_port(const struct kap_rpc_net *net)
 
 /* ---- use ---- */
 
-static void say_hello_again(struct kap_rpc_net *net)
+static void resend_hello(struct kap_rpc_net *net)
 {
     for (struct conn *c = net->conns, *next; c; c = next) {
         next = c->next;
-        if (c->open && c->said_hello)
+        if (c->is_open && c->has_sent_hello)
             kap_rpc_conn_send_hello(c);
     }
 }
 
 void kap_rpc_net_set_cluster_id(struct kap_rpc_net *net, struct kap_str cluster_id)
 {
-    copy_to(net->hello.cluster_id, sizeof net->hello.cluster_id, cluster_id);
-    say_hello_again(net);
+    copy_string(net->hello.cluster_id, sizeof net->hello.cluster_id, cluster_id);
+    resend_hello(net);
 }
 
 void kap_rpc_net_set_advertise(struct kap_rpc_net *net, struct kap_str address)
 {
-    copy_to(net->hello.rpc_address, sizeof net->hello.rpc_address, address);
+    copy_string(net->hello.rpc_address, sizeof net->hello.rpc_address, address);
 }
 
 bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
                       struct kap_str bytes)
 {
     struct peer *p = kap_rpc_peer_find(net, member);
-    if (!p || !p->link || p->link->closing || bytes.n > KAP_RPC_FRAME_BYTES ||
-        kap_rpc_conn_queued(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES) {
+    if (!p || !p->link || p->link->is_closing || bytes.n > KAP_RPC_FRAME_BYTES ||
+        kap_rpc_conn_queued_bytes(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES) {
         net->stats.dropped++;
         return false;
     }
@@ -281,7 +282,7 @@ bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_r
     return true;
 }
 
-static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t timeout_ns, kap_rpc_answer_fn fn,
+static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t timeout_ns, kap_rpc_response_fn fn,
                              void *ctx)
 {
     struct call *call = KAP_NEW(struct call);
@@ -297,7 +298,7 @@ static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t ti
 }
 
 /* The answer comes from the loop, never from inside the call. */
-static struct call *fail_soon(struct kap_rpc_net *net, kap_rpc_answer_fn fn, void *ctx, const char *why)
+static struct call *fail_call_later(struct kap_rpc_net *net, kap_rpc_response_fn fn, void *ctx, const char *why)
 {
     struct call *call = call_new(net, NULL, 0, fn, ctx);
     kap_fail(&call->err, KAP_EIO, "%s", why);
@@ -306,12 +307,12 @@ static struct call *fail_soon(struct kap_rpc_net *net, kap_rpc_answer_fn fn, voi
 }
 
 void kap_rpc_net_call(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
-                      struct kap_str bytes, int64_t timeout_ns, kap_rpc_answer_fn fn, void *ctx)
+                      struct kap_str bytes, int64_t timeout_ns, kap_rpc_response_fn fn, void *ctx)
 {
     struct peer *p = kap_rpc_peer_find(net, member);
-    if (!p || !p->link || kap_rpc_conn_queued(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES ||
+    if (!p || !p->link || kap_rpc_conn_queued_bytes(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES ||
         bytes.n > KAP_RPC_FRAME_BYTES) {
-        fail_soon(net, fn, ctx, p && p->link ? "too much is queued for it" : "there is no connection to it");
+        fail_call_later(net, fn, ctx, p && p->link ? "too much is queued for it" : "there is no connection to it");
         return;
     }
     struct call *call = call_new(net, p->link, timeout_ns, fn, ctx);
@@ -324,10 +325,10 @@ void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, s
 {
     KAP_AUTO_FREE char *where = kap_strndup(address.n ? address.p : "", address.n);
     struct conn *c = kap_rpc_dial(net, where, key, 0);
-    c->one_call = true;
-    if (!c->resolving) {
+    c->is_one_call = true;
+    if (!c->is_resolving) {
         kap_rpc_conn_close(c, false, "bad address");
-        fail_soon(net, NULL, ctx, "bad address")->address_fn = fn;
+        fail_call_later(net, NULL, ctx, "bad address")->address_fn = fn;
         return;
     }
     struct call *call = call_new(net, c, timeout_ns, NULL, ctx);
@@ -335,10 +336,11 @@ void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, s
     kap_rpc_conn_send(c, KAP_RPC_REQUEST, channel, call->id, bytes);
 }
 
-struct kap_str kap_rpc_net_caller(const struct kap_rpc_net *net, uint64_t number)
+struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t number)
 {
     const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&number));
-    return in && !in->conn->dialled && strcmp(in->conn->address, "?") != 0 ? kap_str(in->conn->address) : KAP_STR("");
+    return in && !in->conn->is_outgoing && strcmp(in->conn->address, "?") != 0 ? kap_str(in->conn->address)
+                                                                               : KAP_STR("");
 }
 
 struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t number)
@@ -353,11 +355,11 @@ void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status
     struct inbound *in = kap_map_del(net->inbound, kap_rpc_number_key(&number));
     if (!in)
         return;
-    in->conn->unanswered--;
-    if (in->conn->part_at) /* The response needs time to leave. */
-        in->conn->part_at = kap_rpc_now_ns() + KAP_RPC_PART_NS;
+    in->conn->open_requests--;
+    if (in->conn->close_at_ns) /* The response needs time to leave. */
+        in->conn->close_at_ns = kap_rpc_now_ns() + KAP_RPC_LINGER_NS;
     if (status == KAP_OK && bytes.n <= KAP_RPC_FRAME_BYTES)
-        kap_rpc_conn_send(in->conn, KAP_RPC_ANSWER, KAP_RPC_NONE, in->id, bytes);
+        kap_rpc_conn_send(in->conn, KAP_RPC_RESPONSE, KAP_RPC_NONE, in->id, bytes);
     else
         kap_rpc_conn_send_failure(in->conn, KAP_RPC_ERROR, in->id, status == KAP_OK ? KAP_ELIMIT : status,
                                   err ? err->msg : "the response is too long");

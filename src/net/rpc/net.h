@@ -20,7 +20,7 @@ struct kap_tls;
 enum { KAP_RPC_QUEUE_BYTES = 64 << 20 /* to one peer; more is dropped and counted */ };
 
 struct kap_rpc_net_io {
-    /* Whom we talk to; see kap_members_hello(). */
+    /* Whom we talk to; see kap_members_handle_hello(). */
     enum kap_rpc_welcome (*hello)(void *ctx, const struct kap_rpc_hello *hello);
     /* A one-way message of a member. */
     void (*message)(void *ctx, struct kap_str member, enum kap_rpc_channel channel, struct kap_str bytes);
@@ -62,8 +62,8 @@ struct kap_rpc_peer {
     struct kap_str key; /* its public key; empty: any (a CA vouches, or plain text) */
 };
 /* The members to keep links to (ourselves not included). */
-void kap_rpc_net_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
-bool kap_rpc_net_linked(const struct kap_rpc_net *net, struct kap_str member);
+void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
+bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member);
 /* The protocol versions of a member, by its latest connection. False: there was none since this process began. */
 struct kap_rpc_version {
     uint32_t protocol; /* the latest version that both sides support; 0: none, so there is no link */
@@ -73,22 +73,23 @@ struct kap_rpc_version {
 };
 bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, struct kap_rpc_version *ret);
 /* Another address under which a member may be found; it is dialled in turn with the listed one. */
-void kap_rpc_net_hint(struct kap_rpc_net *net, struct kap_str member, const char *address);
+void kap_rpc_net_hint_address(struct kap_rpc_net *net, struct kap_str member, const char *address);
 /* The IP address under which a linked member reaches this machine. False: that is not known. */
-bool kap_rpc_net_seen_at(const struct kap_rpc_net *net, struct kap_str member, char ret[KAP_IP_BYTES]);
+bool kap_rpc_net_get_own_ip(const struct kap_rpc_net *net, struct kap_str member, char ret[KAP_IP_BYTES]);
 /* Try again now, e.g. because gossip saw the member: no pause after earlier failures, and an attempt that got no answer yet is
  * begun anew, as it may date from before a cut was healed. */
-void kap_rpc_net_nudge(struct kap_rpc_net *net, struct kap_str member);
+void kap_rpc_net_redial(struct kap_rpc_net *net, struct kap_str member);
 
 /* False: no link, or its queue is full. */
 bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
                       struct kap_str bytes);
 
 /* status KAP_OK: bytes is the answer; KAP_ETIMEOUT, KAP_EIO, ... else, with err. Exactly once per call. */
-typedef void (*kap_rpc_answer_fn)(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err);
+typedef void (*kap_rpc_response_fn)(void *ctx, enum kap_status status, struct kap_str bytes,
+                                    const struct kap_error *err);
 /* Calls a member over its link. */
 void kap_rpc_net_call(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
-                      struct kap_str bytes, int64_t timeout_ns, kap_rpc_answer_fn fn, void *ctx);
+                      struct kap_str bytes, int64_t timeout_ns, kap_rpc_response_fn fn, void *ctx);
 /* Calls an address over a connection of its own. `key`: the public key that must answer; empty: any, and the
  * answer comes with the one that did (empty where keys mean nothing). */
 typedef void (*kap_rpc_address_fn)(void *ctx, enum kap_status status, struct kap_str key, struct kap_str bytes,
@@ -97,7 +98,7 @@ void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, s
                               enum kap_rpc_channel channel, struct kap_str bytes, int64_t timeout_ns,
                               kap_rpc_address_fn fn, void *ctx);
 /* The IP address that this call came from; "" when it is not known. */
-struct kap_str kap_rpc_net_caller(const struct kap_rpc_net *net, uint64_t call);
+struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t call);
 /* The public key of the caller; empty where keys are not used. */
 struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t call);
 /* Answers a request(); a call whose connection is gone is ignored. status != KAP_OK: the text of err is the

@@ -84,16 +84,16 @@ void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello)
     m.version_min = hello->version_min;
     m.version_max = hello->version_max;
     m.rpc_address = kap_pb(kap_str(hello->rpc_address));
-    m.boot = hello->boot;
-    m.zone = hello->zone;
-    m.one_call = hello->one_call;
+    m.boot = hello->boot_id;
+    m.zone = hello->zone_hash;
+    m.one_call = hello->is_one_call;
     m.peer_ip = kap_pb(kap_str(hello->peer_ip));
     m.program = kap_pb(kap_str(hello->program));
     kap_rpc_pack(out, &m.base);
 }
 
 /* It is shown to people: what is no version is left out. */
-static void get_program(const Kap__Rpc__Hello *m, char ret[KAP_RPC_PROGRAM_BYTES])
+static void copy_program_version(const Kap__Rpc__Hello *m, char ret[KAP_RPC_PROGRAM_BYTES])
 {
     const struct kap_str given = m->program.len ? kap_pb_str(m->program) : KAP_STR("0.1.0");
     for (size_t i = 0; i < given.n; i++)
@@ -108,7 +108,7 @@ enum kap_status kap_rpc_hello_get(struct kap_str body, struct kap_rpc_hello *ret
     if (!m)
         return kap_fail(err, KAP_EINVAL, "hello cannot be read");
     struct kap_rpc_hello hello = {
-        .version_min = m->version_min, .version_max = m->version_max, .boot = m->boot, .one_call = m->one_call
+        .version_min = m->version_min, .version_max = m->version_max, .boot_id = m->boot, .is_one_call = m->one_call
     };
     const bool ok = kap_uuid_valid(kap_pb_str(m->member_id)) && kap_uuid_valid(kap_pb_str(m->cluster_id)) &&
                     m->rpc_address.len < sizeof hello.rpc_address && m->peer_ip.len < sizeof hello.peer_ip &&
@@ -120,8 +120,8 @@ enum kap_status kap_rpc_hello_get(struct kap_str body, struct kap_rpc_hello *ret
             memcpy(hello.rpc_address, m->rpc_address.data, m->rpc_address.len);
         if (m->peer_ip.len)
             memcpy(hello.peer_ip, m->peer_ip.data, m->peer_ip.len);
-        get_program(m, hello.program);
-        hello.zone = m->zone;
+        copy_program_version(m, hello.program);
+        hello.zone_hash = m->zone;
     }
     kap__rpc__hello__free_unpacked(m, NULL);
     if (!ok)

@@ -42,7 +42,7 @@ enum kap_rpc_type {
     KAP_RPC_HELLO = 1,
     KAP_RPC_MESSAGE, /* one-way */
     KAP_RPC_REQUEST,
-    KAP_RPC_ANSWER,
+    KAP_RPC_RESPONSE,
     KAP_RPC_ERROR, /* answer to a request: message Failure */
     KAP_RPC_PING,
     KAP_RPC_PONG,
@@ -55,7 +55,7 @@ enum kap_rpc_channel {
     KAP_RPC_CATALOG, /* message CatalogMessage */
     /* (3 belongs to version 1) what the daemon asks other members: status, states of tasks; opaque here */
     KAP_RPC_DAEMON = 4,
-    KAP_RPC_DELIVERY, /* see protocol/replicated_log/replog.h; opaque here */
+    KAP_RPC_REPLOG, /* see protocol/replicated_log/replog.h; opaque here */
     KAP_RPC_CHANNELS,
 };
 
@@ -79,11 +79,11 @@ struct kap_rpc_hello {
     kap_uuid member_id, cluster_id;
     uint32_t version_min, version_max;   /* of the protocol */
     char program[KAP_RPC_PROGRAM_BYTES]; /* the version of its program: "0.2.0" */
-    uint64_t zone;                       /* see kap_tz_hash_local(); 0: it does not say */
+    uint64_t zone_hash;                  /* see kap_tz_hash_local(); 0: it does not say */
     char rpc_address[256];
     char peer_ip[KAP_IP_BYTES]; /* where the sender's socket has the receiver; "": it does not say */
-    uint64_t boot;              /* differs from process to process */
-    bool one_call;              /* the connection is for one call, no link */
+    uint64_t boot_id;           /* differs from process to process */
+    bool is_one_call;           /* the connection is for one call, no link */
     char key[KAP_KEY_BYTES];    /* not on the wire: the public key that the connection proved; key_n 0: none */
     size_t key_n;
 };

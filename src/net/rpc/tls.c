@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { RECORD_BYTES = 16384, DIGEST_BYTES = 32, FINGERPRINT_RAW = 16, CERTIFICATE_DAYS = 36500 };
+enum { RECORD_BYTES = 16384, DIGEST_BYTES = 32, FINGERPRINT_RAW_BYTES = 16, CERTIFICATE_DAYS = 36500 };
 
 struct kap_tls {
     SSL_CTX *ctx;
@@ -25,7 +25,7 @@ struct kap_tls_stream {
     SSL *ssl;
     struct kap_str received; /* during a call: what OpenSSL has not read yet.. */
     struct kap_buf *wire;    /* ..and where it appends what is to be sent */
-    bool own_keys, ready;
+    bool is_self_signed, is_ready;
     char peer_key[KAP_KEY_BYTES];
     size_t peer_key_n;
 };
@@ -39,7 +39,7 @@ const char *kap_key_fingerprint(struct kap_str key, char out[KAP_FINGERPRINT_BYT
     out[0] = '\0';
     if (key.n == 0 || EVP_Digest(key.p, key.n, digest, NULL, EVP_sha256(), NULL) != 1)
         return out;
-    for (size_t i = 0; i < FINGERPRINT_RAW; i++)
+    for (size_t i = 0; i < FINGERPRINT_RAW_BYTES; i++)
         n += (size_t)snprintf(out + n, KAP_FINGERPRINT_BYTES - n, "%s%02x", i && i % 2 == 0 ? "-" : "", digest[i]);
     return out;
 }
@@ -65,7 +65,7 @@ bool kap_key_has_fingerprint(struct kap_str key, struct kap_str fingerprint)
 /* ---- errors ---- */
 
 /* The first thing that OpenSSL complained about. */
-static const char *ssl_reason(void)
+static const char *get_ssl_reason(void)
 {
     const unsigned long code = ERR_peek_error();
     const char *text = code ? ERR_reason_error_string(code) : NULL;
@@ -74,7 +74,7 @@ static const char *ssl_reason(void)
 
 static enum kap_status fail_ssl(struct kap_error *err, enum kap_status status, const char *what)
 {
-    kap_fail(err, status, "%s: %s", what, ssl_reason());
+    kap_fail(err, status, "%s: %s", what, get_ssl_reason());
     ERR_clear_error();
     return status;
 }
@@ -119,10 +119,10 @@ static enum kap_status read_key(const char *path, EVP_PKEY **ret, struct kap_err
         close(fd);
         return kap_fail(err, KAP_EIO, "cannot read the key %s: %s", path, strerror(errno));
     }
-    const bool loose = fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO));
-    EVP_PKEY *key = loose ? NULL : PEM_read_PrivateKey(f, NULL, NULL, NULL);
+    const bool is_exposed = fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO));
+    EVP_PKEY *key = is_exposed ? NULL : PEM_read_PrivateKey(f, NULL, NULL, NULL);
     fclose(f);
-    if (loose)
+    if (is_exposed)
         return kap_fail(err, KAP_EINVAL,
                         "others may read the private key %s: chmod 600 it, or remove the file and "
                         "add this member again",
@@ -157,7 +157,7 @@ enum kap_status kap_tls_read_public_key(const char *path, struct kap_buf *ret)
 }
 
 /* Only the key in it counts; the rest is what TLS wants to see. */
-static X509 *self_signed(EVP_PKEY *key, const char *name)
+static X509 *make_self_signed_cert(EVP_PKEY *key, const char *name)
 {
     X509 *cert = X509_new();
     X509_NAME *subject = cert ? X509_get_subject_name(cert) : NULL;
@@ -175,7 +175,7 @@ static X509 *self_signed(EVP_PKEY *key, const char *name)
 }
 
 /* The SubjectPublicKeyInfo of a certificate; 0 when it is longer than what we keep. */
-static size_t key_of(const X509 *cert, char out[KAP_KEY_BYTES])
+static size_t extract_public_key(const X509 *cert, char out[KAP_KEY_BYTES])
 {
     unsigned char *der = NULL;
     const int n = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(cert), &der);
@@ -189,7 +189,7 @@ static size_t key_of(const X509 *cert, char out[KAP_KEY_BYTES])
 /* ---- credentials ---- */
 
 /* With own keys every certificate is as good as its key, which the handshake itself checks. */
-static int accept_any(X509_STORE_CTX *store, void *arg)
+static int verify_key_type(X509_STORE_CTX *store, void *arg)
 {
     (void)arg;
     const X509 *cert = X509_STORE_CTX_get0_cert(store);
@@ -218,7 +218,7 @@ static struct kap_tls *new_tls(struct kap_error *err)
     return tls;
 }
 
-enum kap_status kap_tls_own(const char *path, const char *name, struct kap_tls **ret, struct kap_error *err)
+enum kap_status kap_tls_new_self_signed(const char *path, const char *name, struct kap_tls **ret, struct kap_error *err)
 {
     EVP_PKEY *key = NULL;
     enum kap_status status = read_key(path, &key, err);
@@ -226,11 +226,11 @@ enum kap_status kap_tls_own(const char *path, const char *name, struct kap_tls *
         status = make_key(path, &key, err);
     if (status != KAP_OK)
         return status;
-    X509 *cert = self_signed(key, name);
+    X509 *cert = make_self_signed_cert(key, name);
     struct kap_tls *tls = cert ? new_tls(err) : NULL;
     if (tls && SSL_CTX_use_certificate(tls->ctx, cert) && SSL_CTX_use_PrivateKey(tls->ctx, key)) {
-        SSL_CTX_set_cert_verify_callback(tls->ctx, accept_any, NULL);
-        tls->key_n = key_of(cert, tls->key);
+        SSL_CTX_set_cert_verify_callback(tls->ctx, verify_key_type, NULL);
+        tls->key_n = extract_public_key(cert, tls->key);
         *ret = tls;
     } else {
         status = fail_ssl(err, KAP_EINVAL, path);
@@ -243,13 +243,13 @@ enum kap_status kap_tls_own(const char *path, const char *name, struct kap_tls *
 
 static enum kap_status fail_file(struct kap_error *err, const char *option, const char *path)
 {
-    kap_fail(err, KAP_EINVAL, "%s %s: %s", option, path, ssl_reason());
+    kap_fail(err, KAP_EINVAL, "%s %s: %s", option, path, get_ssl_reason());
     ERR_clear_error();
     return KAP_EINVAL;
 }
 
-enum kap_status kap_tls_of_ca(const char *ca, const char *certificate, const char *key, struct kap_tls **ret,
-                              struct kap_error *err)
+enum kap_status kap_tls_new_with_ca(const char *ca, const char *certificate, const char *key, struct kap_tls **ret,
+                                    struct kap_error *err)
 {
     struct kap_tls *tls = new_tls(err);
     if (!tls)
@@ -321,7 +321,7 @@ static int write_wire(BIO *bio, const char *bytes, size_t n, size_t *ret_n)
     return 1;
 }
 
-static long control(BIO *bio, int command, long number, void *pointer)
+static long handle_bio_control(BIO *bio, int command, long number, void *pointer)
 {
     return command == BIO_CTRL_FLUSH;
 }
@@ -335,7 +335,7 @@ static void make_buffers_method(void)
         abort(); /* out of memory, as kap_alloc() */
     BIO_meth_set_read_ex(buffers_method, read_received);
     BIO_meth_set_write_ex(buffers_method, write_wire);
-    BIO_meth_set_ctrl(buffers_method, control);
+    BIO_meth_set_ctrl(buffers_method, handle_bio_control);
 }
 
 struct kap_tls_stream *kap_tls_stream_new(struct kap_tls *tls, bool dialled)
@@ -343,7 +343,7 @@ struct kap_tls_stream *kap_tls_stream_new(struct kap_tls *tls, bool dialled)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_buffers_method);
     struct kap_tls_stream *s = KAP_NEW(struct kap_tls_stream);
-    s->own_keys = tls->key_n > 0;
+    s->is_self_signed = tls->key_n > 0;
     s->ssl = SSL_new(tls->ctx);
     BIO *bio = BIO_new(buffers_method);
     if (!s->ssl || !bio)
@@ -369,9 +369,9 @@ void kap_tls_stream_free(struct kap_tls_stream *s)
 static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *err)
 {
     const long verdict = SSL_get_verify_result(s->ssl);
-    if (verdict != X509_V_OK && !s->ready) {
+    if (verdict != X509_V_OK && !s->is_ready) {
         kap_fail(err, KAP_EINVAL, "its certificate is refused: %s",
-                 s->own_keys ? "not an Ed25519 or P-256 key" : X509_verify_cert_error_string(verdict));
+                 s->is_self_signed ? "not an Ed25519 or P-256 key" : X509_verify_cert_error_string(verdict));
         ERR_clear_error();
         return KAP_EINVAL;
     }
@@ -383,17 +383,17 @@ static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *e
     return fail_ssl(err, KAP_EINVAL, "TLS");
 }
 
-static enum kap_status shake_hands(struct kap_tls_stream *s, struct kap_error *err)
+static enum kap_status continue_handshake(struct kap_tls_stream *s, struct kap_error *err)
 {
     const int done = SSL_do_handshake(s->ssl);
     if (done != 1)
         return SSL_get_error(s->ssl, done) == SSL_ERROR_WANT_READ ? KAP_OK : fail_stream(s, err);
     const X509 *cert = SSL_get0_peer_certificate(s->ssl);
-    if (s->own_keys && cert)
-        s->peer_key_n = key_of(cert, s->peer_key);
-    if (s->own_keys && s->peer_key_n == 0)
+    if (s->is_self_signed && cert)
+        s->peer_key_n = extract_public_key(cert, s->peer_key);
+    if (s->is_self_signed && s->peer_key_n == 0)
         return kap_fail(err, KAP_EINVAL, "its certificate is refused: not an Ed25519 or P-256 key");
-    s->ready = true;
+    s->is_ready = true;
     return KAP_OK;
 }
 
@@ -418,22 +418,22 @@ static enum kap_status read_plain(struct kap_tls_stream *s, struct kap_buf *plai
     }
 }
 
-enum kap_status kap_tls_stream_open(struct kap_tls_stream *s, struct kap_str bytes, struct kap_buf *plain,
-                                    struct kap_buf *wire, struct kap_error *err)
+enum kap_status kap_tls_stream_decrypt(struct kap_tls_stream *s, struct kap_str bytes, struct kap_buf *plain,
+                                       struct kap_buf *wire, struct kap_error *err)
 {
     s->received = bytes;
     s->wire = wire;
     ERR_clear_error();
-    enum kap_status status = s->ready ? KAP_OK : shake_hands(s, err);
-    if (status == KAP_OK && s->ready)
+    enum kap_status status = s->is_ready ? KAP_OK : continue_handshake(s, err);
+    if (status == KAP_OK && s->is_ready)
         status = read_plain(s, plain, err);
     s->received = KAP_STR("");
     return status;
 }
 
-bool kap_tls_stream_ready(const struct kap_tls_stream *s)
+bool kap_tls_stream_is_ready(const struct kap_tls_stream *s)
 {
-    return s->ready;
+    return s->is_ready;
 }
 
 struct kap_str kap_tls_stream_peer_key(const struct kap_tls_stream *s)
@@ -441,8 +441,8 @@ struct kap_str kap_tls_stream_peer_key(const struct kap_tls_stream *s)
     return kap_strn(s->peer_key, s->peer_key_n);
 }
 
-enum kap_status kap_tls_stream_seal(struct kap_tls_stream *s, struct kap_str plain, struct kap_buf *wire,
-                                    struct kap_error *err)
+enum kap_status kap_tls_stream_encrypt(struct kap_tls_stream *s, struct kap_str plain, struct kap_buf *wire,
+                                       struct kap_error *err)
 {
     s->wire = wire;
     ERR_clear_error();

@@ -28,12 +28,13 @@ struct kap_tls;
 
 /* The key pair in `path`, made when there is none. KAP_EIO; KAP_EINVAL: the file holds no key of ours, or
  * others may read it. `name` goes into the certificate. */
-enum kap_status kap_tls_own(const char *path, const char *name, struct kap_tls **ret, struct kap_error *err);
+enum kap_status kap_tls_new_self_signed(const char *path, const char *name, struct kap_tls **ret,
+                                        struct kap_error *err);
 /* Appends the public key of that pair. KAP_ENOTFOUND; KAP_EIO; KAP_EINVAL: the file is damaged. */
 enum kap_status kap_tls_read_public_key(const char *path, struct kap_buf *ret);
 /* PEM files. KAP_EINVAL: cannot be read, or do not fit each other. */
-enum kap_status kap_tls_of_ca(const char *ca, const char *certificate, const char *key, struct kap_tls **ret,
-                              struct kap_error *err);
+enum kap_status kap_tls_new_with_ca(const char *ca, const char *certificate, const char *key, struct kap_tls **ret,
+                                    struct kap_error *err);
 void kap_tls_free(struct kap_tls *tls); /* NULL is fine */
 /* New streams of `tls` use the credentials of `fresh`, which this takes. Open streams keep theirs. */
 void kap_tls_replace(struct kap_tls *tls, struct kap_tls *fresh);
@@ -44,17 +45,17 @@ struct kap_str kap_tls_key(const struct kap_tls *tls);
 
 struct kap_tls_stream;
 
-/* The dialling side has to call kap_tls_stream_open() with nothing once, to say the first word. */
+/* The dialling side has to call kap_tls_stream_decrypt() with nothing once, to say the first word. */
 struct kap_tls_stream *kap_tls_stream_new(struct kap_tls *tls, bool dialled);
 void kap_tls_stream_free(struct kap_tls_stream *s); /* NULL is fine */
 /* Takes what came from the peer; appends what it said to `plain` and what is to be sent to it to `wire`, also
  * on failure (an alert). Nothing may follow a failure. */
-enum kap_status kap_tls_stream_open(struct kap_tls_stream *s, struct kap_str bytes, struct kap_buf *plain,
-                                    struct kap_buf *wire, struct kap_error *err);
-bool kap_tls_stream_ready(const struct kap_tls_stream *s);              /* the handshake is done */
+enum kap_status kap_tls_stream_decrypt(struct kap_tls_stream *s, struct kap_str bytes, struct kap_buf *plain,
+                                       struct kap_buf *wire, struct kap_error *err);
+bool kap_tls_stream_is_ready(const struct kap_tls_stream *s);           /* the handshake is done */
 struct kap_str kap_tls_stream_peer_key(const struct kap_tls_stream *s); /* once ready; empty with a CA */
 /* Once ready: appends the sealed form to `wire`. */
-enum kap_status kap_tls_stream_seal(struct kap_tls_stream *s, struct kap_str plain, struct kap_buf *wire,
-                                    struct kap_error *err);
+enum kap_status kap_tls_stream_encrypt(struct kap_tls_stream *s, struct kap_str plain, struct kap_buf *wire,
+                                       struct kap_error *err);
 
 #endif

@@ -24,7 +24,7 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
 
 /* ---- entries ---- */
 
-static uint64_t version_hash(const struct kap_catalog_entry *e)
+static uint64_t hash_version(const struct kap_catalog_entry *e)
 {
     const uint64_t fixed[3] = { e->stamp, (uint64_t)e->kind, e->deleted };
     const uint64_t id = XXH3_64bits_withSeed(e->id.p, e->id.n, XXH3_64bits(fixed, sizeof fixed));
@@ -32,7 +32,7 @@ static uint64_t version_hash(const struct kap_catalog_entry *e)
     return h ? h : 1;
 }
 
-bool catalog_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b)
+bool catalog_is_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b)
 {
     return stamp_a != stamp_b ? stamp_a > stamp_b : kap_str_cmp(origin_a, origin_b) > 0;
 }
@@ -49,9 +49,9 @@ static void set_str(struct kap_str *to, struct kap_str s)
     *to = copy;
 }
 
-static void set_durable(struct kap_catalog *c, struct entry *e, uint64_t hash)
+static void set_durable_hash(struct kap_catalog *c, struct entry *e, uint64_t hash)
 {
-    c->root ^= e->durable_hash ^ hash;
+    c->digest ^= e->durable_hash ^ hash;
     c->buckets[e->bucket] ^= e->durable_hash ^ hash;
     e->durable_hash = hash;
 }
@@ -64,7 +64,7 @@ static struct entry *entry_new(struct kap_catalog *c, enum kap_catalog_kind kind
     set_str(&e->e.blob, KAP_STR(""));
     set_str(&e->e.origin, KAP_STR(""));
     e->bucket = (uint8_t)XXH3_64bits_withSeed(id.p, id.n, (uint64_t)kind);
-    e->store_again_at = INT64_MAX;
+    e->retry_store_at_ns = INT64_MAX;
     kap_map_put(c->kinds[kind], e->e.id, e);
     c->stats.entries++;
     return e;
@@ -72,11 +72,11 @@ static struct entry *entry_new(struct kap_catalog *c, enum kap_catalog_kind kind
 
 static void entry_free(struct kap_catalog *c, struct entry *e)
 {
-    set_durable(c, e, 0);
-    c->failed_stores -= e->store_again_at != INT64_MAX;
-    for (size_t i = 0; i < c->nstoring; i++)
-        if (c->storing[i].entry == e)
-            c->storing[i].entry = NULL;
+    set_durable_hash(c, e, 0);
+    c->failed_stores -= e->retry_store_at_ns != INT64_MAX;
+    for (size_t i = 0; i < c->nstores; i++)
+        if (c->stores[i].entry == e)
+            c->stores[i].entry = NULL;
     c->stats.entries--;
     c->stats.tombstones -= e->e.deleted;
     free((void *)(uintptr_t)e->e.id.p);
@@ -93,41 +93,43 @@ static void entry_forget(struct kap_catalog *c, struct entry *e)
 }
 
 /* Its number, in our own count. */
-static uint64_t next_change(struct kap_catalog *c)
+static uint64_t count_durable_change(struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->equal_seq == c->durable_seq)
-            c->peers[i]->lags_at = catalog_now(c);
+        if (c->peers[i]->agreed_seq == c->durable_seq)
+            c->peers[i]->lags_since_ns = catalog_now(c);
     return ++c->durable_seq;
 }
 
-static void became_durable(struct kap_catalog *c, struct entry *e)
+static void mark_durable(struct kap_catalog *c, struct entry *e)
 {
     e->token = 0;
-    e->unstored = false;
-    set_durable(c, e, version_hash(&e->e));
-    e->durable_seq = next_change(c);
-    if (e->push)
+    e->is_unstored = false;
+    set_durable_hash(c, e, hash_version(&e->e));
+    e->durable_seq = count_durable_change(c);
+    if (e->needs_push)
         catalog_push(c, e);
-    e->push = false;
+    e->needs_push = false;
 }
 
-static struct earlier *earlier_new(const struct entry *e)
+static struct undo_record *undo_record_new(const struct entry *e)
 {
-    struct earlier *was = KAP_NEW(struct earlier);
+    struct undo_record *was = KAP_NEW(struct undo_record);
     was->e.deleted = true;
     if (e) {
-        *was = (struct earlier){ .e = { .deleted = e->e.deleted, .foreign = e->e.foreign, .stamp = e->e.stamp },
-                                 .existed = true,
-                                 .unstored = e->unstored,
-                                 .push = e->push };
+        *was = (struct undo_record){
+            .e = { .deleted = e->e.deleted, .is_foreign = e->e.is_foreign, .stamp = e->e.stamp },
+            .existed = true,
+            .was_unstored = e->is_unstored,
+            .needed_push = e->needs_push
+        };
     }
     set_str(&was->e.blob, e ? e->e.blob : KAP_STR(""));
     set_str(&was->e.origin, e ? e->e.origin : KAP_STR(""));
     return was;
 }
 
-static void earlier_free(struct earlier *was)
+static void undo_record_free(struct undo_record *was)
 {
     if (!was)
         return;
@@ -137,20 +139,20 @@ static void earlier_free(struct earlier *was)
 }
 
 /* Takes `earlier`. */
-static void store_change(struct kap_catalog *c, struct entry *e, uint64_t user_token, struct earlier *earlier)
+static void store_change(struct kap_catalog *c, struct entry *e, uint64_t user_token, struct undo_record *undo)
 {
     const uint64_t token = ++c->last_token;
     e->token = token;
-    e->unstored = true;
-    const bool again = e->store_again_at != INT64_MAX;
-    e->store_again_at = INT64_MAX;
-    KAP_GROW(c->storing, c->storing_cap, c->nstoring + 1);
-    c->storing[c->nstoring++] = (struct storing){
-        .token = token, .user_token = user_token, .entry = e, .again = again, .earlier = earlier
+    e->is_unstored = true;
+    const bool is_retry = e->retry_store_at_ns != INT64_MAX;
+    e->retry_store_at_ns = INT64_MAX;
+    KAP_GROW(c->stores, c->stores_cap, c->nstores + 1);
+    c->stores[c->nstores++] = (struct pending_store){
+        .token = token, .user_token = user_token, .entry = e, .is_retry = is_retry, .undo = undo
     };
     c->io.store(c->io.ctx, &e->e, token);
     if (c->config.faults.no_durable_gate)
-        became_durable(c, e); /* as if it were */
+        mark_durable(c, e); /* as if it were */
 }
 
 static void entry_store(struct kap_catalog *c, struct entry *e)
@@ -164,7 +166,7 @@ static void entry_set(struct kap_catalog *c, struct entry *e, const struct kap_c
     set_str(&e->e.origin, to->origin);
     c->stats.tombstones += (size_t)to->deleted - (size_t)e->e.deleted;
     e->e.deleted = to->deleted;
-    e->e.foreign = to->foreign;
+    e->e.is_foreign = to->is_foreign;
     e->e.stamp = to->stamp;
 }
 
@@ -196,8 +198,8 @@ struct kap_catalog *kap_catalog_new(const struct kap_catalog_config *config, con
     c->io = *io;
     for (int k = 0; k < KAP_CATALOG_KINDS; k++)
         c->kinds[k] = kap_map_new();
-    c->full_at = catalog_now(c) + c->config.full_sync_ns;
-    c->round_at = catalog_now(c) + ROUND_NS;
+    c->full_sync_at_ns = catalog_now(c) + c->config.full_sync_ns;
+    c->round_at_ns = catalog_now(c) + ROUND_NS;
     return c;
 }
 
@@ -217,9 +219,9 @@ void kap_catalog_free(struct kap_catalog *c)
         kap_free(c->peers[i]);
     }
     kap_free(c->peers);
-    for (size_t i = 0; i < c->nstoring; i++)
-        earlier_free(c->storing[i].earlier);
-    kap_free(c->storing);
+    for (size_t i = 0; i < c->nstores; i++)
+        undo_record_free(c->stores[i].undo);
+    kap_free(c->stores);
     kap_free(c->self);
     kap_free(c);
 }
@@ -233,8 +235,8 @@ void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *fro
     if (!e)
         e = entry_new(c, from->kind, from->id);
     entry_set(c, e, from);
-    set_durable(c, e, version_hash(&e->e));
-    e->durable_seq = next_change(c);
+    set_durable_hash(c, e, hash_version(&e->e));
+    e->durable_seq = count_durable_change(c);
     if (from->stamp > c->hlc.last)
         c->hlc.last = from->stamp;
 }
@@ -261,7 +263,7 @@ void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark)
 
 /* ---- changes ---- */
 
-void catalog_notice(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text)
+void catalog_report(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text)
 {
     const struct kap_catalog_notice n = { .kind = kind, .member = member, .text = text };
     c->io.notice(c->io.ctx, &n);
@@ -283,16 +285,16 @@ static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, s
     return KAP_OK;
 }
 
-static void change_here(struct kap_catalog *c, struct kap_catalog_entry *to, uint64_t token)
+static void change_locally(struct kap_catalog *c, struct kap_catalog_entry *to, uint64_t token)
 {
-    to->stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
+    to->stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
     struct entry *e = catalog_find(c, to->kind, to->id);
-    struct earlier *earlier = token ? earlier_new(e) : NULL;
+    struct undo_record *undo = token ? undo_record_new(e) : NULL;
     if (!e)
         e = entry_new(c, to->kind, to->id);
     entry_set(c, e, to);
-    e->push = true;
-    store_change(c, e, token, earlier);
+    e->needs_push = true;
+    store_change(c, e, token, undo);
     c->io.changed(c->io.ctx, &e->e, true);
 }
 
@@ -305,7 +307,7 @@ enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kin
     if (e && kap_str_has_prefix(e->e.origin, KAP_STR("<")) && c->config.is_removing &&
         c->config.is_removing(c->io.ctx, kind))
         to.origin = e->e.origin;
-    change_here(c, &to, token);
+    change_locally(c, &to, token);
     return KAP_OK;
 }
 
@@ -315,7 +317,7 @@ enum kap_status kap_catalog_put_provisional(struct kap_catalog *c, enum kap_cata
     KAP_TRY(check_entry(c, kind, id, blob, err));
     KAP_AUTO_FREE char *origin = kap_asprintf("%s?", c->self);
     struct kap_catalog_entry to = { .kind = kind, .id = id, .blob = blob, .origin = kap_str(origin) };
-    change_here(c, &to, token);
+    change_locally(c, &to, token);
     return KAP_OK;
 }
 
@@ -340,7 +342,7 @@ enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind ki
         return KAP_OK;
     }
     struct kap_catalog_entry to = { .kind = kind, .id = id, .deleted = true, .origin = c->config.self };
-    change_here(c, &to, token);
+    change_locally(c, &to, token);
     return KAP_OK;
 }
 
@@ -356,72 +358,72 @@ static void report_conflict(struct kap_catalog *c, struct kap_str member, const 
 }
 
 /* Of that age all tombstones were collected, from all members. */
-static bool is_collected(const struct kap_catalog *c, const struct kap_catalog_entry *e)
+static bool is_under_watermark(const struct kap_catalog *c, const struct kap_catalog_entry *e)
 {
     return e->stamp <= c->watermark && e->kind != KAP_CATALOG_MEMBER;
 }
 
-static bool keeps(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
-                  const struct kap_catalog_entry *theirs)
+static bool should_keep_own(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
+                            const struct kap_catalog_entry *theirs)
 {
     return (c->prefers_own && kap_catalog_is_provisional(theirs)) ||
-           (c->config.keeps && c->config.keeps(c->io.ctx, mine, theirs));
+           (c->config.should_keep_own && c->config.should_keep_own(c->io.ctx, mine, theirs));
 }
 
 /* This member has brought its version along, and the author of the other one has not seen it. */
 static bool is_contested(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
                          const struct kap_catalog_entry *theirs)
 {
-    return mine->foreign || (!c->is_new && theirs->stamp == FOREIGN_STAMP && mine->stamp == FOREIGN_STAMP &&
-                             kap_str_eq(mine->origin, c->config.self) && mine->kind != KAP_CATALOG_MEMBER &&
-                             mine->kind != KAP_CATALOG_KEYRING);
+    return mine->is_foreign || (!c->is_new && theirs->stamp == FOREIGN_STAMP && mine->stamp == FOREIGN_STAMP &&
+                                kap_str_eq(mine->origin, c->config.self) && mine->kind != KAP_CATALOG_MEMBER &&
+                                mine->kind != KAP_CATALOG_KEYRING);
 }
 
 void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *from,
                    uint64_t watermark)
 {
     if (check_entry(c, from->kind, from->id, from->blob, NULL) != KAP_OK) {
-        catalog_notice(c, KAP_CATALOG_FULL, member, "an entry is over a limit");
+        catalog_report(c, KAP_CATALOG_FULL, member, "an entry is over a limit");
         return;
     }
     if (!kap_hlc_observe(&c->hlc, from->stamp, kap_clock_wall(c->config.clock))) {
         c->stats.refused++;
-        catalog_notice(c, KAP_CATALOG_CLOCK_AHEAD, member, "its stamp is more than a century ahead of our clock");
+        catalog_report(c, KAP_CATALOG_CLOCK_AHEAD, member, "its stamp is more than a century ahead of our clock");
         return;
     }
     struct entry *e = catalog_find(c, from->kind, from->id);
-    if (e && !catalog_newer(from->stamp, from->origin, e->e.stamp, e->e.origin))
+    if (e && !catalog_is_newer(from->stamp, from->origin, e->e.stamp, e->e.origin))
         return;
     /* A late message may contain an entry that was deleted since. If the entry still exists, the peer sends it
      * again when it knows the watermark. */
     const bool is_unknown = !e || e->e.stamp <= FOREIGN_STAMP;
-    if (is_unknown && is_collected(c, from) && (from->deleted || watermark < c->watermark))
+    if (is_unknown && is_under_watermark(c, from) && (from->deleted || watermark < c->watermark))
         return;
-    if (e && c->is_new && e->e.foreign && !e->e.deleted && keeps(c, &e->e, from)) {
+    if (e && c->is_new && e->e.is_foreign && !e->e.deleted && should_keep_own(c, &e->e, from)) {
         if (!from->deleted)
             report_conflict(c, member, from, &e->e);
-        e->e.stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
-        e->push = true;
+        e->e.stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
+        e->needs_push = true;
         entry_store(c, e);
         return;
     }
-    struct kap_catalog_entry anew = *from;
+    struct kap_catalog_entry restamped = *from;
     /* by a clock that is far behind; no member would keep the tombstone */
-    if (from->deleted && is_collected(c, from)) {
-        anew.stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
-        anew.origin = c->config.self;
-        from = &anew;
+    if (from->deleted && is_under_watermark(c, from)) {
+        restamped.stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
+        restamped.origin = c->config.self;
+        from = &restamped;
     }
     if (e && is_contested(c, &e->e, from) && !e->e.deleted && (from->deleted || !kap_str_eq(e->e.blob, from->blob)))
         report_conflict(c, member, &e->e, from);
-    const bool real = !e || e->e.deleted != from->deleted || !kap_str_eq(e->e.blob, from->blob);
-    const bool was_there = e && !e->e.deleted;
+    const bool has_changed = !e || e->e.deleted != from->deleted || !kap_str_eq(e->e.blob, from->blob);
+    const bool was_live = e && !e->e.deleted;
     if (!e)
         e = entry_new(c, from->kind, from->id);
     entry_set(c, e, from);
-    e->push = from == &anew;
+    e->needs_push = from == &restamped;
     entry_store(c, e);
-    if (real && (was_there || !from->deleted))
+    if (has_changed && (was_live || !from->deleted))
         c->io.changed(c->io.ctx, &e->e, false);
 }
 
@@ -429,14 +431,14 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
 
 /* No other member has seen the change, because only durable versions are sent. So the entry may return to an older
  * stamp. A version that was ignored meanwhile as older than the change shows in the next digest. */
-static void undo(struct kap_catalog *c, struct entry *e, const struct earlier *was)
+static void undo_change(struct kap_catalog *c, struct entry *e, const struct undo_record *was)
 {
     entry_set(c, e, &was->e);
     e->token = 0;
-    e->unstored = false;
-    e->push = was->push;
-    const bool is_gone = !was->existed || (e->e.deleted && is_collected(c, &e->e));
-    if (!is_gone && was->unstored)
+    e->is_unstored = false;
+    e->needs_push = was->needed_push;
+    const bool is_gone = !was->existed || (e->e.deleted && is_under_watermark(c, &e->e));
+    if (!is_gone && was->was_unstored)
         entry_store(c, e);
     c->io.changed(c->io.ctx, &e->e, true);
     if (is_gone)
@@ -445,76 +447,76 @@ static void undo(struct kap_catalog *c, struct entry *e, const struct earlier *w
 
 /* A refused change has been replaced by a later one. If that is refused too, the entry returns to what it was before
  * both. `from` is the position of the first store after the refused one. */
-static void pass_on_earlier(struct kap_catalog *c, struct storing *refused, size_t from)
+static void pass_on_undo_record(struct kap_catalog *c, struct pending_store *refused, size_t from)
 {
-    while (from < c->nstoring && c->storing[from].entry != refused->entry)
+    while (from < c->nstores && c->stores[from].entry != refused->entry)
         from++;
-    if (from == c->nstoring || !c->storing[from].earlier)
+    if (from == c->nstores || !c->stores[from].undo)
         return;
-    earlier_free(c->storing[from].earlier);
-    c->storing[from].earlier = KAP_STEAL(refused->earlier);
+    undo_record_free(c->stores[from].undo);
+    c->stores[from].undo = KAP_STEAL(refused->undo);
 }
 
 /* People must be able to acknowledge and silence alerts on a full disk. Such a change is sent to the other members after each
  * failed attempt to store it. Digests do not contain it, so no tombstone is collected on its word. */
-static bool holds_in_memory(const struct entry *e)
+static bool survives_failed_store(const struct entry *e)
 {
     return e->e.kind == KAP_CATALOG_SILENCE;
 }
 
-void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok)
+void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok)
 {
     size_t i = 0;
-    while (i < c->nstoring && c->storing[i].token != token)
+    while (i < c->nstores && c->stores[i].token != token)
         i++;
-    if (i == c->nstoring)
+    if (i == c->nstores)
         return;
-    struct storing s = c->storing[i];
-    memmove(&c->storing[i], &c->storing[i + 1], (c->nstoring - i - 1) * sizeof s);
-    c->nstoring--;
-    c->failed_stores -= s.again;
+    struct pending_store s = c->stores[i];
+    memmove(&c->stores[i], &c->stores[i + 1], (c->nstores - i - 1) * sizeof s);
+    c->nstores--;
+    c->failed_stores -= s.is_retry;
     const bool is_latest = s.entry && s.entry->token == token; /* else a later version is on its way */
-    const bool holds = s.entry && holds_in_memory(s.entry);
+    const bool survives_failure = s.entry && survives_failed_store(s.entry);
     if (is_latest && ok) {
-        became_durable(c, s.entry);
-    } else if (is_latest && s.earlier && !holds) {
-        undo(c, s.entry, s.earlier);
+        mark_durable(c, s.entry);
+    } else if (is_latest && s.undo && !survives_failure) {
+        undo_change(c, s.entry, s.undo);
     } else if (is_latest) {
-        s.entry->store_again_at = catalog_now(c) + RETRY_NS;
+        s.entry->retry_store_at_ns = catalog_now(c) + RETRY_NS;
         c->failed_stores++;
-        if (holds && s.entry->push)
+        if (survives_failure && s.entry->needs_push)
             catalog_push(c, s.entry);
-        catalog_notice(c, KAP_CATALOG_STORE_FAILED, c->config.self, "a definition could not be stored");
-    } else if (!ok && s.entry && s.earlier) {
-        pass_on_earlier(c, &s, i);
+        catalog_report(c, KAP_CATALOG_STORE_FAILED, c->config.self, "a definition could not be stored");
+    } else if (!ok && s.entry && s.undo) {
+        pass_on_undo_record(c, &s, i);
     }
-    earlier_free(s.earlier);
+    undo_record_free(s.undo);
     if (s.user_token)
-        c->io.done(c->io.ctx, s.user_token, ok || holds ? KAP_OK : KAP_EIO);
+        c->io.done(c->io.ctx, s.user_token, ok || survives_failure ? KAP_OK : KAP_EIO);
     if (catalog_is_durable(c))
-        catalog_all_durable(c);
+        catalog_send_due_digests(c);
 }
 
-static int64_t next_store(const struct kap_catalog *c)
+static int64_t find_next_retry(const struct kap_catalog *c)
 {
     int64_t at = INT64_MAX;
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *p;
         while (kap_map_next(c->kinds[k], &i, NULL, &p))
-            at = KAP_MIN(at, ((struct entry *)p)->store_again_at);
+            at = KAP_MIN(at, ((struct entry *)p)->retry_store_at_ns);
     }
     return at;
 }
 
-static void store_again(struct kap_catalog *c, int64_t now)
+static void retry_failed_stores(struct kap_catalog *c, int64_t now)
 {
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *p;
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
-            if (e->store_again_at <= now)
+            if (e->retry_store_at_ns <= now)
                 entry_store(c, e);
         }
     }
@@ -524,7 +526,7 @@ void kap_catalog_tick(struct kap_catalog *c)
 {
     const int64_t now = catalog_now(c);
     if (c->failed_stores)
-        store_again(c, now);
+        retry_failed_stores(c, now);
     catalog_sync_tick(c, now);
 }
 
@@ -554,7 +556,7 @@ void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark)
 /* Changes that a member made after it was added and before it was connected get a stamp above everything that the
  * others have collected, however far its clock was behind. The stamp is below their later changes, as they may have
  * known of its own. */
-static void stamp_again(struct kap_catalog *c, uint64_t watermark)
+static void restamp_own_changes(struct kap_catalog *c, uint64_t watermark)
 {
     c->hlc.last = KAP_MAX(c->hlc.last, watermark + 1);
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
@@ -567,21 +569,21 @@ static void stamp_again(struct kap_catalog *c, uint64_t watermark)
             if (e->e.stamp <= FOREIGN_STAMP || e->e.stamp > watermark || !kap_str_eq(e->e.origin, c->config.self))
                 continue;
             e->e.stamp = watermark + 1;
-            e->push = true;
+            e->needs_push = true;
             entry_store(c, e);
         }
     }
 }
 
 /* Kept as a watermark below all stamps: what it changed while it was new is known from here on, and keeps its age. */
-void catalog_has_agreed(struct kap_catalog *c)
+void catalog_note_agreement(struct kap_catalog *c)
 {
     if (c->is_new)
         catalog_raise_watermark(c, NOTHING_COLLECTED);
     c->is_new = c->lacks_entries = false;
 }
 
-bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark)
+bool catalog_adopt_watermark(struct kap_catalog *c, uint64_t watermark)
 {
     if (watermark <= KAP_MAX(c->watermark, NOTHING_COLLECTED) ||
         !kap_hlc_observe(&c->hlc, watermark, kap_clock_wall(c->config.clock)))
@@ -591,19 +593,19 @@ bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark)
         return false;
     }
     if (c->is_new)
-        stamp_again(c, watermark);
+        restamp_own_changes(c, watermark);
     catalog_raise_watermark(c, watermark);
     return true;
 }
 
 /* Everything up to the returned stamp has been seen, durable, at every listed member. */
-static uint64_t acknowledged_stamp(const struct kap_catalog *c)
+static uint64_t find_collectable_stamp(const struct kap_catalog *c)
 {
     uint64_t seen = c->durable_seq;
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed)
-            seen = KAP_MIN(seen, c->peers[i]->equal_seq);
-    uint64_t acknowledged = 0, open = UINT64_MAX;
+        if (c->peers[i]->is_listed)
+            seen = KAP_MIN(seen, c->peers[i]->agreed_seq);
+    uint64_t acknowledged = 0, first_unacknowledged = UINT64_MAX;
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *p;
@@ -613,43 +615,43 @@ static uint64_t acknowledged_stamp(const struct kap_catalog *c)
             const struct entry *e = p;
             if (!e->e.deleted)
                 continue;
-            if (!e->unstored && e->durable_seq <= seen)
+            if (!e->is_unstored && e->durable_seq <= seen)
                 acknowledged = KAP_MAX(acknowledged, e->e.stamp);
             else
-                open = KAP_MIN(open, e->e.stamp);
+                first_unacknowledged = KAP_MIN(first_unacknowledged, e->e.stamp);
         }
     }
-    for (size_t i = 0; i < c->nstoring; i++) { /* these tombstones return if the store refuses the change */
-        const struct earlier *was = c->storing[i].earlier;
+    for (size_t i = 0; i < c->nstores; i++) { /* these tombstones return if the store refuses the change */
+        const struct undo_record *was = c->stores[i].undo;
         if (was && was->existed && was->e.deleted)
-            open = KAP_MIN(open, was->e.stamp);
+            first_unacknowledged = KAP_MIN(first_unacknowledged, was->e.stamp);
     }
-    return KAP_MIN(acknowledged, open - 1);
+    return KAP_MIN(acknowledged, first_unacknowledged - 1);
 }
 
-/* The member entries count too: at a start they are known before kap_catalog_members() is called. */
-bool catalog_collects_alone(const struct kap_catalog *c)
+/* The member entries count too: at a start they are known before kap_catalog_set_members() is called. */
+bool catalog_must_collect_alone(const struct kap_catalog *c)
 {
-    size_t i = 0, staying = 0;
+    size_t i = 0, member_tombstones = 0;
     void *p;
     if (c->stats.tombstones == 0)
         return false;
     for (size_t k = 0; k < c->npeers; k++)
-        if (c->peers[k]->listed)
+        if (c->peers[k]->is_listed)
             return false;
     while (kap_map_next(c->kinds[KAP_CATALOG_MEMBER], &i, NULL, &p)) {
         const struct entry *e = p;
         if (!e->e.deleted && !kap_str_eq(e->e.id, c->config.self))
             return false;
-        staying += e->e.deleted;
+        member_tombstones += e->e.deleted;
     }
-    return c->stats.tombstones > staying;
+    return c->stats.tombstones > member_tombstones;
 }
 
-void catalog_collect(struct kap_catalog *c)
+void catalog_collect_tombstones(struct kap_catalog *c)
 {
     if (c->stats.tombstones)
-        catalog_raise_watermark(c, acknowledged_stamp(c));
+        catalog_raise_watermark(c, find_collectable_stamp(c));
 }
 
 /* ---- being added, being removed ---- */
@@ -672,8 +674,8 @@ void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster)
                 continue;
             }
             const bool is_inherited = kap_str_has_prefix(e->e.origin, kap_str(inherited));
-            e->e.foreign = !is_provisional && !is_inherited;
-            e->push &= !is_inherited;
+            e->e.is_foreign = !is_provisional && !is_inherited;
+            e->needs_push &= !is_inherited;
             catalog_store_version(c, e, is_inherited ? INHERITED_STAMP : FOREIGN_STAMP,
                                   is_inherited ? e->e.origin : c->config.self);
         }
@@ -683,7 +685,7 @@ void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster)
     c->watermark = c->missed_watermark = 0;
     c->io.set_watermark(c->io.ctx, 0);
     for (size_t i = 0; i < c->npeers; i++)
-        c->peers[i]->equal_seq = 0;
+        c->peers[i]->agreed_seq = 0;
 }
 
 void kap_catalog_prefer_own(struct kap_catalog *c)
@@ -722,11 +724,11 @@ void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster)
             if (e->e.deleted || k == KAP_CATALOG_KEYRING ||
                 (k == KAP_CATALOG_MEMBER && !kap_str_eq(e->e.id, c->config.self)))
                 entry_forget(c, e);
-            else if (k != KAP_CATALOG_MEMBER && !e->e.foreign)
+            else if (k != KAP_CATALOG_MEMBER && !e->e.is_foreign)
                 mark_inherited(c, e, cluster);
         }
     }
-    kap_catalog_members(c, NULL, 0);
+    kap_catalog_set_members(c, NULL, 0);
 }
 
 /* ---- looking ---- */
@@ -737,13 +739,13 @@ const struct kap_catalog_entry *kap_catalog_get(struct kap_catalog *c, enum kap_
     return e && !e->e.deleted ? &e->e : NULL;
 }
 
-bool kap_catalog_was_dropped(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id)
+bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id)
 {
     const struct entry *e = catalog_find(c, kind, id);
     return e && e->e.deleted;
 }
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
     const struct entry *const *x = a, *const *y = b;
     return kap_str_cmp((*x)->e.id, (*y)->e.id);
@@ -759,7 +761,7 @@ void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
     while (kap_map_next(c->kinds[kind], &i, NULL, &p))
         if (!((struct entry *)p)->e.deleted)
             sorted[n++] = p;
-    qsort(sorted, n, sizeof(struct entry *), by_id);
+    qsort(sorted, n, sizeof(struct entry *), compare_ids);
     for (i = 0; i < n && fn(ctx, &sorted[i]->e); i++)
         ;
     kap_free(sorted);
@@ -767,20 +769,20 @@ void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
 
 int64_t kap_catalog_deadline(const struct kap_catalog *c)
 {
-    int64_t at = c->failed_stores ? next_store(c) : INT64_MAX;
+    int64_t at = c->failed_stores ? find_next_retry(c) : INT64_MAX;
     bool any = false;
-    if (catalog_collects_alone(c))
-        return KAP_MIN(at, c->round_at);
+    if (catalog_must_collect_alone(c))
+        return KAP_MIN(at, c->round_at_ns);
     for (size_t i = 0; i < c->npeers; i++) {
         const struct peer *p = c->peers[i];
-        if (!p->listed || !p->linked)
+        if (!p->is_listed || !p->is_linked)
             continue;
         any = true;
-        at = KAP_MIN(at, c->clock_at);
-        if (p->behind)
-            at = KAP_MIN(at, p->sync_at);
+        at = KAP_MIN(at, c->clock_check_at_ns);
+        if (p->needs_compare)
+            at = KAP_MIN(at, p->compare_at_ns);
     }
-    return any ? KAP_MIN(at, KAP_MIN(c->full_at, c->round_at)) : at;
+    return any ? KAP_MIN(at, KAP_MIN(c->full_sync_at_ns, c->round_at_ns)) : at;
 }
 
 bool kap_catalog_is_new(const struct kap_catalog *c)
@@ -788,10 +790,10 @@ bool kap_catalog_is_new(const struct kap_catalog *c)
     return c->is_new;
 }
 
-bool kap_catalog_agrees(const struct kap_catalog *c)
+bool kap_catalog_has_agreed_peer(const struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && c->peers[i]->linked && c->peers[i]->equal_seq)
+        if (c->peers[i]->is_listed && c->peers[i]->is_linked && c->peers[i]->agreed_seq)
             return true;
     return false;
 }
@@ -801,11 +803,11 @@ struct kap_catalog_stats kap_catalog_stats(const struct kap_catalog *c)
     struct kap_catalog_stats s = c->stats;
     s.entries -= s.tombstones;
     s.unstored = c->failed_stores;
-    for (size_t i = 0; i < c->nstoring; i++)
-        s.unstored += !c->storing[i].again;
-    s.digest = c->root;
+    for (size_t i = 0; i < c->nstores; i++)
+        s.unstored += !c->stores[i].is_retry;
+    s.digest = c->digest;
     for (size_t i = 0; i < c->npeers; i++)
-        s.peers_behind += c->peers[i]->listed && c->peers[i]->behind;
+        s.peers_behind += c->peers[i]->is_listed && c->peers[i]->needs_compare;
     return s;
 }
 
@@ -817,21 +819,21 @@ static const struct peer *find_peer(const struct kap_catalog *c, struct kap_str 
     return NULL;
 }
 
-bool kap_catalog_is_at(const struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
-                       struct kap_str member)
+bool kap_catalog_is_durable_at(const struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
+                               struct kap_str member)
 {
     const struct entry *e = catalog_find(c, kind, id);
     const struct peer *p = find_peer(c, member);
-    return e && p && !e->unstored && e->durable_seq <= p->equal_seq;
+    return e && p && !e->is_unstored && e->durable_seq <= p->agreed_seq;
 }
 
 uint64_t kap_catalog_lag(const struct kap_catalog *c, struct kap_str member)
 {
     const struct peer *p = find_peer(c, member);
-    return p && p->listed && p->equal_seq < c->durable_seq ? c->durable_seq - p->equal_seq : 0;
+    return p && p->is_listed && p->agreed_seq < c->durable_seq ? c->durable_seq - p->agreed_seq : 0;
 }
 
-int64_t kap_catalog_lags_for(const struct kap_catalog *c, struct kap_str member)
+int64_t kap_catalog_lag_ns(const struct kap_catalog *c, struct kap_str member)
 {
-    return kap_catalog_lag(c, member) ? catalog_now(c) - find_peer(c, member)->lags_at : 0;
+    return kap_catalog_lag(c, member) ? catalog_now(c) - find_peer(c, member)->lags_since_ns : 0;
 }

@@ -48,9 +48,9 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind); /* "task", "templ
 struct kap_catalog_entry {
     enum kap_catalog_kind kind;
     struct kap_str id, blob;
-    bool deleted;   /* a tombstone; blob is empty */
-    bool foreign;   /* from before this member was added to its cluster, and not yet at all members */
-    uint64_t stamp; /* see hlc.h */
+    bool deleted;    /* a tombstone; blob is empty */
+    bool is_foreign; /* from before this member was added to its cluster, and not yet at all members */
+    uint64_t stamp;  /* see hlc.h */
     /* The ID of the member that wrote it, or "<ID>" of the cluster from which a removed member has inherited it. '?' follows if
      * the entry is provisional. */
     struct kap_str origin;
@@ -75,7 +75,7 @@ struct kap_catalog_notice {
 struct kap_catalog_io {
     /* Sends to a member's catalog; may lose it. */
     void (*send)(void *ctx, struct kap_str member, struct kap_str bytes);
-    /* Makes it durable, then kap_catalog_stored(token, ok). Entries are stored in the order of the calls. */
+    /* Makes it durable, then kap_catalog_store_done(token, ok). Entries are stored in the order of the calls. */
     void (*store)(void *ctx, const struct kap_catalog_entry *e, uint64_t token);
     /* Removes a tombstone that is no longer needed; no answer. */
     void (*forget)(void *ctx, enum kap_catalog_kind kind, struct kap_str id);
@@ -96,7 +96,7 @@ struct kap_catalog_config {
     int64_t full_sync_ns; /* 0: 5 minutes */
     /* At an add the adder's definitions win, but for those of the added member that this keeps: `theirs` (it may be a
      * tombstone) would end what runs. Called with io.ctx; NULL: none. */
-    bool (*keeps)(void *ctx, const struct kap_catalog_entry *mine, const struct kap_catalog_entry *theirs);
+    bool (*should_keep_own)(void *ctx, const struct kap_catalog_entry *mine, const struct kap_catalog_entry *theirs);
     /* Whether changes of this kind are now made by the removal of this member, so entries stay inherited. NULL: never. */
     bool (*is_removing)(void *ctx, enum kap_catalog_kind kind);
     struct kap_catalog_faults { /* rules switched off by tests, to show that tests notice */
@@ -131,29 +131,29 @@ const struct kap_catalog_entry *kap_catalog_get(struct kap_catalog *c, enum kap_
 /* It was added to a cluster and has not agreed with another member since, or was never in one. */
 bool kap_catalog_is_new(const struct kap_catalog *c);
 /* Is there a tombstone? */
-bool kap_catalog_was_dropped(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id);
+bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id);
 /* In byte order of the IDs; false from fn ends the walk. */
 void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
                       bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx);
 
-void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct kap_str bytes);
-void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok);
+void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct kap_str bytes);
+void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok);
 /* Is the present version of an entry durable here and at this member, as far as we know? */
-bool kap_catalog_is_at(const struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
-                       struct kap_str member);
+bool kap_catalog_is_durable_at(const struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
+                               struct kap_str member);
 /* Changes made durable here since this member was last seen with the same content; 0: none, or no such member. */
 uint64_t kap_catalog_lag(const struct kap_catalog *c, struct kap_str member);
 /* For how many ns that has not been 0 since the member was linked and listed. */
-int64_t kap_catalog_lags_for(const struct kap_catalog *c, struct kap_str member);
+int64_t kap_catalog_lag_ns(const struct kap_catalog *c, struct kap_str member);
 /* All listed members, ourselves included or not; whether they are up does not matter. */
-void kap_catalog_members(struct kap_catalog *c, const struct kap_str *ids, size_t n);
+void kap_catalog_set_members(struct kap_catalog *c, const struct kap_str *ids, size_t n);
 /* A link to a member came up or went down. */
-void kap_catalog_link(struct kap_catalog *c, struct kap_str member, bool up);
+void kap_catalog_set_link(struct kap_catalog *c, struct kap_str member, bool up);
 void kap_catalog_tick(struct kap_catalog *c);
 int64_t kap_catalog_deadline(const struct kap_catalog *c); /* mono_ns; INT64_MAX: none */
 
-/* This member is being added to a cluster: what it holds becomes `foreign`, older than anything the adder has
- * (the adder's wins unless config.keeps() says no; the loser is reported as CONFLICT), and its tombstones and members go. Everything is
+/* This member is being added to a cluster: what it holds becomes `is_foreign`, older than anything the adder has
+ * (the adder's wins unless config.should_keep_own() says no; the loser is reported as CONFLICT), and its tombstones and members go. Everything is
  * stored again. A key ring goes as well. What it has inherited from that cluster, and not changed, stays only if the cluster has it. */
 void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster);
 /* After rebase, if this member has asked to be added: provisional entries of the adder yield to its own. */
@@ -164,11 +164,11 @@ void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct 
 void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster);
 
 /* A listed member that is linked has been seen with the same definitions as we have. */
-bool kap_catalog_agrees(const struct kap_catalog *c);
+bool kap_catalog_has_agreed_peer(const struct kap_catalog *c);
 
 /* How far the clock of a member is ahead of that of most members; negative: behind. Of two, the earlier is taken for right.
  * Ourselves: our own ID. 0 as well while nothing is known of it. */
-int64_t kap_catalog_clock_ahead(const struct kap_catalog *c, struct kap_str member);
+int64_t kap_catalog_clock_ahead_ns(const struct kap_catalog *c, struct kap_str member);
 
 /* The median of the members' clocks is our own clock, kept between two clocks of other members. These are held as their leads over
  * our monotonic clock, so they stay right when our wall clock is set. Zeros: no other clock is known. */

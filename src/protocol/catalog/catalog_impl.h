@@ -25,39 +25,39 @@ struct entry {
     uint64_t durable_hash;      /* of the version that is durable; 0: none */
     uint64_t durable_seq;       /* when it became so, in our own count */
     uint64_t token;             /* of the latest store, 0: it was answered */
-    bool unstored;              /* the latest version is not durable */
-    bool push;                  /* send it to the others then */
-    int64_t store_again_at;     /* INT64_MAX: not due */
+    bool is_unstored;           /* the latest version is not durable */
+    bool needs_push;            /* send it to the others then */
+    int64_t retry_store_at_ns;  /* INT64_MAX: not due */
     uint8_t bucket;
 };
 
 /* What an entry was before a change of this member, so that the change can be undone. */
-struct earlier {
+struct undo_record {
     struct kap_catalog_entry e; /* blob and origin are owned; kind and ID are not set */
-    bool existed, unstored, push;
+    bool existed, was_unstored, needed_push;
 };
 
 /* A store that was not answered yet. */
-struct storing {
+struct pending_store {
     uint64_t token, user_token;
-    struct entry *entry;     /* NULL: the entry is gone */
-    bool again;              /* it has failed before, so that later changes may be durable already */
-    struct earlier *earlier; /* owned; NULL: nobody is told of a failure, so it is stored again instead of undone */
+    struct entry *entry;      /* NULL: the entry is gone */
+    bool is_retry;            /* it has failed before, so that later changes may be durable already */
+    struct undo_record *undo; /* owned; NULL: nobody is told of a failure, so it is stored again instead of undone */
 };
 
 struct peer {
     char *id;
-    bool listed, linked;
-    bool behind;     /* compare at sync_at */
-    bool repairing;  /* a difference was seen */
-    bool digest_due; /* send our digest when all is durable */
-    int64_t sync_at, pause_ns;
-    uint64_t equal_seq;       /* our count when its content was last seen equal to ours */
-    int64_t lags_at;          /* since when there is more, and it is linked and listed */
-    int64_t ahead_ns;         /* its clock, of ours, when it was heard last */
-    int64_t lead_ns;          /* the same of our monotonic clock */
-    bool has_clock, has_lead; /* it was heard at all; on the present link */
-    bool is_partial;          /* see catalog_is_partial() */
+    bool is_listed, is_linked;
+    bool needs_compare; /* compare at sync_at */
+    bool is_repairing;  /* a difference was seen */
+    bool is_digest_due; /* send our digest when all is durable */
+    int64_t compare_at_ns, pause_ns;
+    uint64_t agreed_seq;            /* our count when its content was last seen equal to ours */
+    int64_t lags_since_ns;          /* since when there is more, and it is linked and listed */
+    int64_t ahead_ns;               /* its clock, of ours, when it was heard last */
+    int64_t wall_offset_ns;         /* the same of our monotonic clock */
+    bool has_clock, has_link_clock; /* it was heard at all; on the present link */
+    bool is_partial;                /* see catalog_is_partial() */
 };
 
 struct kap_catalog {
@@ -66,19 +66,20 @@ struct kap_catalog {
     struct kap_catalog_io io;
     struct kap_hlc hlc;
     struct kap_map *kinds[KAP_CATALOG_KINDS];
-    uint64_t buckets[BUCKETS], root;
+    uint64_t buckets[BUCKETS], digest;
     uint64_t watermark, durable_seq, last_token;
-    struct storing *storing;
-    size_t nstoring, storing_cap;
+    struct pending_store *stores;
+    size_t nstores, stores_cap;
     size_t failed_stores;      /* entries with store_again_at, and those that are being stored again */
     bool is_new;               /* was added, and has not agreed with another member since */
     bool lacks_entries;        /* It has lost or missed some, and has not agreed with another member since. */
     uint64_t missed_watermark; /* the highest one of a peer that it could not adopt */
     bool prefers_own;          /* see kap_catalog_prefer_own() */
     struct peer **peers;
-    size_t npeers, peers_cap, round;
-    int64_t full_at, round_at;
-    int64_t clock_at, own_lead_ns; /* when our clock is checked for a step, and its lead at the last check */
+    size_t npeers, peers_cap, next_peer;
+    int64_t full_sync_at_ns, round_at_ns;
+    int64_t clock_check_at_ns,
+        own_wall_offset_ns; /* when our clock is checked for a step, and its lead at the last check */
     struct kap_catalog_stats stats;
 };
 
@@ -89,7 +90,7 @@ static inline int64_t catalog_now(const struct kap_catalog *c)
 /* Not while a store has failed either: what is in no digest would count as seen by all. */
 static inline bool catalog_is_durable(const struct kap_catalog *c)
 {
-    return (c->nstoring == 0 && c->failed_stores == 0) || c->config.faults.no_durable_gate;
+    return (c->nstores == 0 && c->failed_stores == 0) || c->config.faults.no_durable_gate;
 }
 /* An entry that it lacks need not have been deleted. */
 static inline bool catalog_is_partial(const struct kap_catalog *c)
@@ -98,15 +99,15 @@ static inline bool catalog_is_partial(const struct kap_catalog *c)
 }
 /* The time for stamps: that of most members, so that changes here and elsewhere have the right order, also while
  * members do not reach each other. */
-int64_t catalog_wall(const struct kap_catalog *c);
-void catalog_notice(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text);
+int64_t catalog_median_wall(const struct kap_catalog *c);
+void catalog_report(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text);
 /* What a peer sent: applied if it is newer. `watermark`: the peer's when it sent it. */
 void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *e, uint64_t watermark);
-bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark); /* of a peer; true: it is new */
-void catalog_has_agreed(struct kap_catalog *c);                         /* with another member */
+bool catalog_adopt_watermark(struct kap_catalog *c, uint64_t watermark); /* of a peer; true: it is new */
+void catalog_note_agreement(struct kap_catalog *c);                      /* with another member */
 struct entry *catalog_find(const struct kap_catalog *c, unsigned kind, struct kap_str id);
 /* Does a come after b? */
-bool catalog_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b);
+bool catalog_is_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b);
 
 void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark);
 void catalog_store_version(struct kap_catalog *c, struct entry *e, uint64_t stamp, struct kap_str origin);
@@ -119,15 +120,15 @@ bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark);
 /* `watermark`: of a peer that lacks the entry, and is not partial. */
 bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark);
 void catalog_end_return(struct kap_catalog *c, uint64_t watermark); /* The deleted entries are discarded. */
-void catalog_keep_if_unopposed(struct kap_catalog *c);
-void catalog_settle_foreign(struct kap_catalog *c);
+void catalog_keep_if_all_partial(struct kap_catalog *c);
+void catalog_clear_foreign(struct kap_catalog *c);
 
 /* catalog_sync.c */
 void catalog_push(struct kap_catalog *c, const struct entry *e);
 void catalog_sync_tick(struct kap_catalog *c, int64_t now);
-void catalog_all_durable(struct kap_catalog *c); /* nothing is being stored: sends the digests that are due */
-void catalog_collect(struct kap_catalog *c);
+void catalog_send_due_digests(struct kap_catalog *c); /* nothing is being stored: sends the digests that are due */
+void catalog_collect_tombstones(struct kap_catalog *c);
 /* There are tombstones to remove, and no other member whose digest would cause that. */
-bool catalog_collects_alone(const struct kap_catalog *c);
+bool catalog_must_collect_alone(const struct kap_catalog *c);
 
 #endif

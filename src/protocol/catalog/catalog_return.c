@@ -33,7 +33,7 @@ bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermar
     return true;
 }
 
-static bool is_ahead(const struct kap_catalog *c, uint64_t watermark)
+static bool is_missed_watermark(const struct kap_catalog *c, uint64_t watermark)
 {
     return c->watermark < watermark && watermark <= c->missed_watermark;
 }
@@ -44,30 +44,30 @@ bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark)
     for (const struct entry *e; (e = next_definition(c, &w));)
         if (e->e.stamp == INHERITED_STAMP)
             return true;
-    return is_ahead(c, watermark);
+    return is_missed_watermark(c, watermark);
 }
 
 bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark)
 {
-    if (e->e.deleted || e->e.foreign || e->e.kind == KAP_CATALOG_MEMBER || e->e.kind == KAP_CATALOG_KEYRING)
+    if (e->e.deleted || e->e.is_foreign || e->e.kind == KAP_CATALOG_MEMBER || e->e.kind == KAP_CATALOG_KEYRING)
         return false;
-    return e->e.stamp == INHERITED_STAMP || (is_ahead(c, watermark) && e->e.stamp <= watermark);
+    return e->e.stamp == INHERITED_STAMP || (is_missed_watermark(c, watermark) && e->e.stamp <= watermark);
 }
 
 void catalog_end_return(struct kap_catalog *c, uint64_t watermark)
 {
-    if (!is_ahead(c, watermark))
+    if (!is_missed_watermark(c, watermark))
         return;
     c->lacks_entries = true;
     catalog_raise_watermark(c, watermark);
 }
 
 /* If all peers are partial, nobody knows what was deleted, and this member may have the last copy of an entry. */
-void catalog_keep_if_unopposed(struct kap_catalog *c)
+void catalog_keep_if_all_partial(struct kap_catalog *c)
 {
     struct walk w = { 0 };
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && !c->peers[i]->is_partial)
+        if (c->peers[i]->is_listed && !c->peers[i]->is_partial)
             return;
     for (struct entry *e; (e = next_definition(c, &w));)
         if (e->e.stamp == INHERITED_STAMP)
@@ -76,15 +76,15 @@ void catalog_keep_if_unopposed(struct kap_catalog *c)
 }
 
 /* An entry is foreign until all members have it. Its version stays, so nothing waits for this store. */
-void catalog_settle_foreign(struct kap_catalog *c)
+void catalog_clear_foreign(struct kap_catalog *c)
 {
     struct walk w = { 0 };
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && c->peers[i]->equal_seq != c->durable_seq)
+        if (c->peers[i]->is_listed && c->peers[i]->agreed_seq != c->durable_seq)
             return;
     for (struct entry *e; (e = next_definition(c, &w));) {
-        if (e->e.foreign) {
-            e->e.foreign = false;
+        if (e->e.is_foreign) {
+            e->e.is_foreign = false;
             c->io.store(c->io.ctx, &e->e, ++c->last_token);
         }
     }

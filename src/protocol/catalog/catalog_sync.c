@@ -15,46 +15,46 @@ static struct peer *peer_find(const struct kap_catalog *c, struct kap_str id)
     return NULL;
 }
 
-static struct peer *peer_get(struct kap_catalog *c, struct kap_str id)
+static struct peer *peer_find_or_add(struct kap_catalog *c, struct kap_str id)
 {
     struct peer *p = peer_find(c, id);
     if (p)
         return p;
     p = KAP_NEW(struct peer);
     p->id = kap_strndup(id.p, id.n);
-    p->sync_at = INT64_MAX;
+    p->compare_at_ns = INT64_MAX;
     p->pause_ns = RETRY_NS;
-    p->lags_at = catalog_now(c);
+    p->lags_since_ns = catalog_now(c);
     KAP_GROW(c->peers, c->peers_cap, c->npeers + 1);
     c->peers[c->npeers++] = p;
     return p;
 }
 
-static void peer_compare_at(struct peer *p, int64_t at)
+static void schedule_compare(struct peer *p, int64_t at)
 {
-    p->sync_at = p->behind ? KAP_MIN(p->sync_at, at) : at;
-    p->behind = true;
+    p->compare_at_ns = p->needs_compare ? KAP_MIN(p->compare_at_ns, at) : at;
+    p->needs_compare = true;
 }
 
-void kap_catalog_members(struct kap_catalog *c, const struct kap_str *ids, size_t n)
+void kap_catalog_set_members(struct kap_catalog *c, const struct kap_str *ids, size_t n)
 {
     for (size_t i = 0; i < c->npeers; i++) {
-        if (!c->peers[i]->listed)
-            c->peers[i]->lags_at = catalog_now(c);
-        c->peers[i]->listed = false;
+        if (!c->peers[i]->is_listed)
+            c->peers[i]->lags_since_ns = catalog_now(c);
+        c->peers[i]->is_listed = false;
     }
     for (size_t i = 0; i < n; i++) {
         if (kap_str_eq(ids[i], c->config.self))
             continue;
-        struct peer *p = peer_get(c, ids[i]);
-        p->listed = true;
+        struct peer *p = peer_find_or_add(c, ids[i]);
+        p->is_listed = true;
     }
     size_t kept = 0;
     for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
-        if (p->listed || p->linked) {
-            if (!p->listed)
-                p->equal_seq = 0;
+        if (p->is_listed || p->is_linked) {
+            if (!p->is_listed)
+                p->agreed_seq = 0;
             c->peers[kept++] = p;
             continue;
         }
@@ -63,59 +63,59 @@ void kap_catalog_members(struct kap_catalog *c, const struct kap_str *ids, size_
     }
     c->npeers = kept;
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && c->peers[i]->linked && !c->peers[i]->equal_seq)
-            peer_compare_at(c->peers[i], catalog_now(c));
+        if (c->peers[i]->is_listed && c->peers[i]->is_linked && !c->peers[i]->agreed_seq)
+            schedule_compare(c->peers[i], catalog_now(c));
 }
 
-void kap_catalog_link(struct kap_catalog *c, struct kap_str member, bool up)
+void kap_catalog_set_link(struct kap_catalog *c, struct kap_str member, bool up)
 {
     if (kap_str_eq(member, c->config.self))
         return;
-    struct peer *p = peer_get(c, member);
-    p->linked = up;
-    p->has_lead &= up;
+    struct peer *p = peer_find_or_add(c, member);
+    p->is_linked = up;
+    p->has_link_clock &= up;
     p->pause_ns = RETRY_NS;
-    p->lags_at = catalog_now(c);
+    p->lags_since_ns = catalog_now(c);
     if (up)
-        peer_compare_at(p, catalog_now(c));
+        schedule_compare(p, catalog_now(c));
 }
 
 /* ---- clocks ---- */
 
-#define NO_MATTER_NS (2 * KAP_S) /* a message may be under way that long */
+#define CLOCK_TOLERANCE_NS (2 * KAP_S) /* a message may be under way that long */
 #define CLOCK_CHECK_NS KAP_S
 
-static int by_time(const void *a, const void *b)
+static int compare_times(const void *a, const void *b)
 {
     const int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
     return (x > y) - (x < y);
 }
 
-static int64_t read_own_lead(const struct kap_catalog *c)
+static int64_t read_own_wall_offset(const struct kap_catalog *c)
 {
     return kap_clock_wall(c->config.clock) - catalog_now(c);
 }
 
 /* When our clock is set, that of a member without a link is assumed to be set with it. */
-static int64_t find_lead(const struct kap_catalog *c, const struct peer *p)
+static int64_t find_wall_offset(const struct kap_catalog *c, const struct peer *p)
 {
-    return p->has_lead ? p->lead_ns : p->ahead_ns + read_own_lead(c);
+    return p->has_link_clock ? p->wall_offset_ns : p->ahead_ns + read_own_wall_offset(c);
 }
 
-static struct kap_median_bounds find_bounds(const struct kap_catalog *c, bool only_linked)
+static struct kap_median_bounds find_median_bounds(const struct kap_catalog *c, bool only_linked)
 {
     KAP_AUTO_FREE int64_t *v = KAP_ARRAY(int64_t, c->npeers + 1);
     size_t n = 0;
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->listed && (only_linked ? c->peers[i]->has_lead : c->peers[i]->has_clock))
-            v[n++] = find_lead(c, c->peers[i]);
-    qsort(v, n, sizeof *v, by_time);
+        if (c->peers[i]->is_listed && (only_linked ? c->peers[i]->has_link_clock : c->peers[i]->has_clock))
+            v[n++] = find_wall_offset(c, c->peers[i]);
+    qsort(v, n, sizeof *v, compare_times);
     return (struct kap_median_bounds){ n > 1, n > 0, n > 1 ? v[n / 2 - 1] : 0, v[n / 2] };
 }
 
 struct kap_median_bounds kap_catalog_get_median_bounds(const struct kap_catalog *c)
 {
-    return find_bounds(c, true);
+    return find_median_bounds(c, true);
 }
 
 int64_t kap_median_find_offset(struct kap_median_bounds bounds, int64_t own_ns)
@@ -126,22 +126,22 @@ int64_t kap_median_find_offset(struct kap_median_bounds bounds, int64_t own_ns)
 }
 
 /* The middle one of all clocks that are known, as an offset to ours. */
-static int64_t middle_clock(const struct kap_catalog *c)
+static int64_t find_median_offset(const struct kap_catalog *c)
 {
-    const int64_t middle = kap_median_find_offset(find_bounds(c, false), read_own_lead(c));
-    return middle > -NO_MATTER_NS && middle < NO_MATTER_NS ? 0 : middle;
+    const int64_t middle = kap_median_find_offset(find_median_bounds(c, false), read_own_wall_offset(c));
+    return middle > -CLOCK_TOLERANCE_NS && middle < CLOCK_TOLERANCE_NS ? 0 : middle;
 }
 
-int64_t catalog_wall(const struct kap_catalog *c)
+int64_t catalog_median_wall(const struct kap_catalog *c)
 {
-    return kap_clock_wall(c->config.clock) + middle_clock(c);
+    return kap_clock_wall(c->config.clock) + find_median_offset(c);
 }
 
-int64_t kap_catalog_clock_ahead(const struct kap_catalog *c, struct kap_str member)
+int64_t kap_catalog_clock_ahead_ns(const struct kap_catalog *c, struct kap_str member)
 {
     const struct peer *p = kap_str_eq(member, c->config.self) ? NULL : peer_find(c, member);
-    const int64_t ahead = p ? find_lead(c, p) - read_own_lead(c) : 0;
-    return p && !p->has_clock ? 0 : ahead - middle_clock(c);
+    const int64_t ahead = p ? find_wall_offset(c, p) - read_own_wall_offset(c) : 0;
+    return p && !p->has_clock ? 0 : ahead - find_median_offset(c);
 }
 
 /* ---- sending ---- */
@@ -149,7 +149,7 @@ int64_t kap_catalog_clock_ahead(const struct kap_catalog *c, struct kap_str memb
 static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__CatalogMessage *m)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    m->digest = c->failed_stores ? ~c->root : c->root; /* differs from all others: an entry is missing */
+    m->digest = c->failed_stores ? ~c->digest : c->digest; /* differs from all others: an entry is missing */
     m->watermark = c->watermark;
     m->is_partial = catalog_is_partial(c);
     m->is_storing = !catalog_is_durable(c);
@@ -158,15 +158,15 @@ static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__
     c->io.send(c->io.ctx, kap_str(p->id), kap_buf_str(&b));
 }
 
-static void send_digest(struct kap_catalog *c, struct peer *p, bool answer)
+static void send_digest(struct kap_catalog *c, struct peer *p, bool needs_response)
 {
     Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
-    m.answer = answer;
-    p->digest_due = false;
+    m.answer = needs_response;
+    p->is_digest_due = false;
     send_message(c, p, &m);
 }
 
-static Kap__Rpc__CatalogEntry entry_message(const struct kap_catalog_entry *e, bool with_blob)
+static Kap__Rpc__CatalogEntry make_entry_message(const struct kap_catalog_entry *e, bool with_blob)
 {
     Kap__Rpc__CatalogEntry m = KAP__RPC__CATALOG_ENTRY__INIT;
     m.kind = (uint32_t)e->kind;
@@ -217,7 +217,7 @@ static void batch_send(struct batch *b)
 static void batch_add(struct batch *b, const struct kap_catalog_entry *e)
 {
     KAP_GROW(b->items, b->cap, b->n + 1);
-    b->items[b->n++] = entry_message(e, b->what == BATCH_ENTRIES);
+    b->items[b->n++] = make_entry_message(e, b->what == BATCH_ENTRIES);
     b->bytes += e->id.n + e->blob.n + 64;
     if (b->bytes >= MESSAGE_BYTES)
         batch_send(b);
@@ -230,28 +230,28 @@ static void batch_done(struct batch *b)
     kap_free(b->refs);
 }
 
-/* A connection may have broken unnoticed. So each member also passes a task on to the one before it: see pass_on(). */
+/* A connection may have broken unnoticed. So each member also passes a task on to the one before it: see forward_entry(). */
 void catalog_push(struct kap_catalog *c, const struct entry *e)
 {
     KAP_AUTO_FREE ProtobufCBinaryData *also_to = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
-    size_t n = 0, before = 0;
+    size_t n = 0, previous = 0;
     for (size_t i = 0; i < c->npeers; i++) {
-        if (c->peers[i]->listed && c->peers[i]->linked)
-            before = i;
-        else if (c->peers[i]->listed)
+        if (c->peers[i]->is_listed && c->peers[i]->is_linked)
+            previous = i;
+        else if (c->peers[i]->is_listed)
             also_to[n++] = kap_pb(kap_str(c->peers[i]->id));
     }
     for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
-        if (!p->listed || !p->linked)
+        if (!p->is_listed || !p->is_linked)
             continue;
         struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES, .also_to = also_to, .nalso_to = n };
-        if (e->e.kind == KAP_CATALOG_TASK && before != i)
-            also_to[b.nalso_to++] = kap_pb(kap_str(c->peers[before]->id));
-        before = i;
+        if (e->e.kind == KAP_CATALOG_TASK && previous != i)
+            also_to[b.nalso_to++] = kap_pb(kap_str(c->peers[previous]->id));
+        previous = i;
         batch_add(&b, &e->e);
         batch_done(&b);
-        peer_compare_at(p, catalog_now(c) + RETRY_NS);
+        schedule_compare(p, catalog_now(c) + RETRY_NS);
         c->stats.pushes++;
     }
 }
@@ -264,28 +264,28 @@ static void send_buckets(struct kap_catalog *c, const struct peer *p)
     send_message(c, p, &m);
 }
 
-static bool in_buckets(const bool *which, const struct entry *e)
+static bool is_in_buckets(const bool *selected, const struct entry *e)
 {
-    return which[e->bucket] && !e->unstored;
+    return selected[e->bucket] && !e->is_unstored;
 }
 
 /* The complete contents of some buckets, without blobs; in one message. */
-static void send_versions(struct kap_catalog *c, const struct peer *p, const bool *which)
+static void send_versions(struct kap_catalog *c, const struct peer *p, const bool *selected)
 {
     uint32_t listed[BUCKETS];
     size_t n_listed = 0, n = 0, cap = 0, refs_cap = 0;
     for (uint32_t i = 0; i < BUCKETS; i++)
-        if (which[i])
+        if (selected[i])
             listed[n_listed++] = i;
     Kap__Rpc__CatalogEntry *items = NULL, **refs = NULL;
     for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
         size_t i = 0;
         void *e;
         while (kap_map_next(c->kinds[k], &i, NULL, &e)) {
-            if (!in_buckets(which, e) || ((struct entry *)e)->e.stamp == INHERITED_STAMP)
+            if (!is_in_buckets(selected, e) || ((struct entry *)e)->e.stamp == INHERITED_STAMP)
                 continue;
             KAP_GROW(items, cap, n + 1);
-            items[n++] = entry_message(&((struct entry *)e)->e, false);
+            items[n++] = make_entry_message(&((struct entry *)e)->e, false);
         }
     }
     KAP_GROW(refs, refs_cap, n + 1);
@@ -315,24 +315,24 @@ static struct kap_catalog_entry read_entry(const Kap__Rpc__CatalogEntry *m)
     };
 }
 
-static void got_buckets(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
+static void handle_buckets(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
-    bool which[BUCKETS];
+    bool selected[BUCKETS];
     size_t n = 0;
     for (size_t i = 0; i < BUCKETS; i++)
-        n += which[i] = m->buckets[i] != c->buckets[i];
+        n += selected[i] = m->buckets[i] != c->buckets[i];
     if (n)
-        send_versions(c, p, which);
+        send_versions(c, p, selected);
 }
 
 /* Whatever exists is among its versions. */
-static bool lists_all(const Kap__Rpc__CatalogMessage *m)
+static bool is_sender_complete(const Kap__Rpc__CatalogMessage *m)
 {
     return !m->is_partial && !m->is_storing;
 }
 
-static void send_what_they_lack(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m,
-                                const bool *which)
+static void send_missing_entries(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m,
+                                 const bool *selected)
 {
     struct kap_map *theirs = kap_map_new();
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -348,16 +348,16 @@ static void send_what_they_lack(struct kap_catalog *c, const struct peer *p, con
         void *it;
         while (kap_map_next(c->kinds[k], &i, NULL, &it)) {
             struct entry *e = it;
-            if (!in_buckets(which, e))
+            if (!is_in_buckets(selected, e))
                 continue;
             kap_buf_reset(&key);
             kap_buf_addc(&key, (char)k);
             kap_buf_add(&key, e->e.id);
             const Kap__Rpc__CatalogEntry *t = kap_map_get(theirs, kap_buf_str(&key));
-            if (!t && lists_all(m) && catalog_was_deleted(c, e, m->watermark))
+            if (!t && is_sender_complete(m) && catalog_was_deleted(c, e, m->watermark))
                 catalog_discard(c, kap_str(p->id), e, m->watermark);
             else if (e->e.stamp != INHERITED_STAMP &&
-                     (!t || catalog_newer(e->e.stamp, e->e.origin, t->stamp, kap_pb_str(t->origin))))
+                     (!t || catalog_is_newer(e->e.stamp, e->e.origin, t->stamp, kap_pb_str(t->origin))))
                 batch_add(&b, &e->e);
         }
     }
@@ -365,45 +365,45 @@ static void send_what_they_lack(struct kap_catalog *c, const struct peer *p, con
     kap_map_free(theirs);
 }
 
-static void got_versions(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
+static void handle_versions(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
-    bool which[BUCKETS] = { false };
+    bool selected[BUCKETS] = { false };
     for (size_t i = 0; i < m->n_listed_buckets; i++)
         if (m->listed_buckets[i] < BUCKETS)
-            which[m->listed_buckets[i]] = true;
-    send_what_they_lack(c, p, m, which);
-    if (lists_all(m))
+            selected[m->listed_buckets[i]] = true;
+    send_missing_entries(c, p, m, selected);
+    if (is_sender_complete(m))
         catalog_end_return(c, m->watermark);
     struct batch wanted = { .c = c, .to = p, .what = BATCH_WANTED };
     for (size_t i = 0; i < m->n_versions; i++) {
         const struct kap_catalog_entry e = read_entry(m->versions[i]);
         const struct entry *mine = catalog_find(c, e.kind, e.id);
-        if (!mine || catalog_newer(e.stamp, e.origin, mine->e.stamp, mine->e.origin))
+        if (!mine || catalog_is_newer(e.stamp, e.origin, mine->e.stamp, mine->e.origin))
             batch_add(&wanted, &e);
     }
     batch_done(&wanted);
 }
 
-static void got_wanted(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
+static void handle_wanted(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES };
     for (size_t i = 0; i < m->n_wanted; i++) {
         const struct entry *e = catalog_find(c, m->wanted[i]->kind, kap_pb_str(m->wanted[i]->id));
-        if (e && !e->unstored && e->e.stamp != INHERITED_STAMP)
+        if (e && !e->is_unstored && e->e.stamp != INHERITED_STAMP)
             batch_add(&b, &e->e);
     }
     batch_done(&b);
 }
 
 /* The next comparison would bring the change too, but replicas of a changed task wait only a second for each other. */
-static void pass_on(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, const struct kap_catalog_entry *e)
+static void forward_entry(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, const struct kap_catalog_entry *e)
 {
     const struct entry *mine = m->n_also_to ? catalog_find(c, e->kind, e->id) : NULL;
     for (size_t i = 0; mine && mine->e.stamp == e->stamp && i < m->n_also_to; i++) {
         struct batch b = {
             .c = c, .to = peer_find(c, kap_pb_str(m->also_to[i])), .what = BATCH_ENTRIES, .is_passed_on = true
         };
-        if (b.to && b.to->listed && b.to->linked)
+        if (b.to && b.to->is_listed && b.to->is_linked)
             batch_add(&b, e);
         batch_done(&b);
     }
@@ -413,89 +413,89 @@ static void pass_on(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, co
 static void compare_with_others(struct kap_catalog *c, const struct peer *repaired)
 {
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i] != repaired && c->peers[i]->equal_seq != c->durable_seq)
-            peer_compare_at(c->peers[i], catalog_now(c));
+        if (c->peers[i] != repaired && c->peers[i]->agreed_seq != c->durable_seq)
+            schedule_compare(c->peers[i], catalog_now(c));
 }
 
-static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
+static void handle_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
-    if (m->digest == c->root && catalog_is_durable(c)) {
-        const bool was_repairing = p->repairing;
+    if (m->digest == c->digest && catalog_is_durable(c)) {
+        const bool was_repairing = p->is_repairing;
         catalog_end_return(c, m->watermark);
-        catalog_has_agreed(c);
-        p->equal_seq = c->durable_seq;
-        p->behind = p->repairing = false;
+        catalog_note_agreement(c);
+        p->agreed_seq = c->durable_seq;
+        p->needs_compare = p->is_repairing = false;
         p->pause_ns = RETRY_NS;
         if (was_repairing) {
-            catalog_notice(c, KAP_CATALOG_IN_SYNC, kap_str(p->id), "definitions agree");
+            catalog_report(c, KAP_CATALOG_IN_SYNC, kap_str(p->id), "definitions agree");
             compare_with_others(c, p);
         }
-        catalog_settle_foreign(c);
-        catalog_collect(c);
+        catalog_clear_foreign(c);
+        catalog_collect_tombstones(c);
     } else if (!c->config.faults.no_repair) {
-        p->repairing = true;
-        if (m->answer || (lists_all(m) && catalog_needs_versions(c, m->watermark)))
+        p->is_repairing = true;
+        if (m->answer || (is_sender_complete(m) && catalog_needs_versions(c, m->watermark)))
             send_buckets(c, p);
-        peer_compare_at(p, catalog_now(c) + p->pause_ns);
+        schedule_compare(p, catalog_now(c) + p->pause_ns);
     }
     if (m->answer || m->watermark < c->watermark)
         send_digest(c, p, false);
 }
 
-void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct kap_str bytes)
+void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct kap_str bytes)
 {
     struct peer *p = peer_find(c, member);
-    if (!p || !p->listed)
+    if (!p || !p->is_listed)
         return; /* not a member, or not yet known as one: what it says is repeated */
     Kap__Rpc__CatalogMessage *m = kap__rpc__catalog_message__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
     if (!m || (m->n_buckets && m->n_buckets != BUCKETS)) {
         c->stats.bad_messages++;
-        catalog_notice(c, KAP_CATALOG_BAD_MESSAGE, member, "it cannot be read");
+        catalog_report(c, KAP_CATALOG_BAD_MESSAGE, member, "it cannot be read");
         if (m)
             kap__rpc__catalog_message__free_unpacked(m, NULL);
         return;
     }
-    p->has_clock = p->has_lead = m->wall_ns != 0;
+    p->has_clock = p->has_link_clock = m->wall_ns != 0;
     p->ahead_ns = m->wall_ns - kap_clock_wall(c->config.clock);
-    p->lead_ns = m->wall_ns - catalog_now(c);
-    if (catalog_hear_watermark(c, m->watermark) && c->is_new)
-        peer_compare_at(p, catalog_now(c)); /* what it was sent before did not count */
+    p->wall_offset_ns = m->wall_ns - catalog_now(c);
+    if (catalog_adopt_watermark(c, m->watermark) && c->is_new)
+        schedule_compare(p, catalog_now(c)); /* what it was sent before did not count */
     p->is_partial = m->is_partial;
     if (p->is_partial)
-        catalog_keep_if_unopposed(c);
+        catalog_keep_if_all_partial(c);
     for (size_t i = 0; i < m->n_entries; i++) {
         const struct kap_catalog_entry e = read_entry(m->entries[i]);
-        p->digest_due |= !m->is_passed_on;
+        p->is_digest_due |= !m->is_passed_on;
         catalog_apply(c, member, &e, m->watermark);
-        pass_on(c, m, &e);
+        forward_entry(c, m, &e);
     }
     if (m->n_buckets)
-        got_buckets(c, p, m);
+        handle_buckets(c, p, m);
     if (m->n_listed_buckets)
-        got_versions(c, p, m);
+        handle_versions(c, p, m);
     if (m->n_wanted)
-        got_wanted(c, p, m);
+        handle_wanted(c, p, m);
     if (!m->n_entries && !m->n_buckets && !m->n_listed_buckets && !m->n_wanted)
-        got_digest(c, p, m);
+        handle_digest(c, p, m);
     kap__rpc__catalog_message__free_unpacked(m, NULL);
     if (catalog_is_durable(c))
-        catalog_all_durable(c);
+        catalog_send_due_digests(c);
 }
 
-void catalog_all_durable(struct kap_catalog *c)
+void catalog_send_due_digests(struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++)
-        if (c->peers[i]->digest_due)
+        if (c->peers[i]->is_digest_due)
             send_digest(c, c->peers[i], false);
 }
 
 /* ---- time ---- */
 
-static void compare_in_turn(struct kap_catalog *c)
+static void compare_with_next_peer(struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++) {
-        struct peer *p = c->peers[c->round++ % c->npeers];
-        if (!p->listed || !p->linked)
+        struct peer *p = c->peers[c->next_peer++ % c->npeers];
+        if (!p->is_listed || !p->is_linked)
             continue;
         send_digest(c, p, true);
         return;
@@ -505,11 +505,11 @@ static void compare_in_turn(struct kap_catalog *c)
 /* Queries follow the median of the clocks, so the others must not learn of a step only in their turn. */
 static void announce_clock_step(struct kap_catalog *c, int64_t now)
 {
-    const int64_t lead_ns = read_own_lead(c);
-    if (c->own_lead_ns && llabs(lead_ns - c->own_lead_ns) >= NO_MATTER_NS)
-        c->full_at = now;
-    c->own_lead_ns = lead_ns;
-    c->clock_at = now + CLOCK_CHECK_NS;
+    const int64_t offset_ns = read_own_wall_offset(c);
+    if (c->own_wall_offset_ns && llabs(offset_ns - c->own_wall_offset_ns) >= CLOCK_TOLERANCE_NS)
+        c->full_sync_at_ns = now;
+    c->own_wall_offset_ns = offset_ns;
+    c->clock_check_at_ns = now + CLOCK_CHECK_NS;
 }
 
 void catalog_sync_tick(struct kap_catalog *c, int64_t now)
@@ -517,23 +517,23 @@ void catalog_sync_tick(struct kap_catalog *c, int64_t now)
     announce_clock_step(c, now);
     for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
-        if (!p->listed || !p->linked)
+        if (!p->is_listed || !p->is_linked)
             continue;
-        if (p->behind && p->sync_at <= now) {
+        if (p->needs_compare && p->compare_at_ns <= now) {
             c->stats.repairs++;
-            p->sync_at = now + p->pause_ns;
+            p->compare_at_ns = now + p->pause_ns;
             p->pause_ns = KAP_MIN(2 * p->pause_ns, RETRY_MAX_NS);
             send_digest(c, p, true);
-        } else if (c->full_at <= now) {
+        } else if (c->full_sync_at_ns <= now) {
             send_digest(c, p, true);
         }
     }
-    if (c->full_at <= now)
-        c->full_at = now + c->config.full_sync_ns;
-    if (c->round_at <= now) {
-        c->round_at = now + ROUND_NS;
-        compare_in_turn(c);
-        if (catalog_collects_alone(c))
-            catalog_collect(c);
+    if (c->full_sync_at_ns <= now)
+        c->full_sync_at_ns = now + c->config.full_sync_ns;
+    if (c->round_at_ns <= now) {
+        c->round_at_ns = now + ROUND_NS;
+        compare_with_next_peer(c);
+        if (catalog_must_collect_alone(c))
+            catalog_collect_tombstones(c);
     }
 }

@@ -4,49 +4,50 @@
 
 #include <stdlib.h>
 
-enum { NAMED = 3 };
+enum { NAMES_SHOWN = 3 };
 
-struct line {
+struct outline_item {
     uint64_t name, contents;
 };
 
 struct walk {
-    const struct kap_outline_form *form;
+    const struct kap_outline_hasher *hasher;
     struct kap_buf *out;
     size_t n;
-    const struct line *others; /* sorted by name */
+    const struct outline_item *others; /* sorted by name */
     size_t nothers;
 };
 
-static uint64_t contents_of(const struct walk *w, const struct kap_catalog_entry *e)
+static uint64_t hash_contents(const struct walk *w, const struct kap_catalog_entry *e)
 {
-    return w->form->contents ? w->form->contents(w->form->ctx, e) : kap_str_hash(e->blob) | 1;
+    return w->hasher->hash_contents ? w->hasher->hash_contents(w->hasher->ctx, e) : kap_str_hash(e->blob) | 1;
 }
 
-static uint64_t name_of(const struct kap_catalog_entry *e)
+static uint64_t hash_name(const struct kap_catalog_entry *e)
 {
     enum { FACTOR = 10 }; /* Members of different releases compare these names. */
     return kap_str_hash(e->id) * FACTOR + (uint64_t)e->kind;
 }
 
-static void each(struct kap_catalog *c, bool (*fn)(void *ctx, const struct kap_catalog_entry *e), struct walk *w)
+static void visit_definitions(struct kap_catalog *c, bool (*fn)(void *ctx, const struct kap_catalog_entry *e),
+                              struct walk *w)
 {
     for (int kind = 0; kind < KAP_CATALOG_KINDS; kind++)
         if (kind != KAP_CATALOG_MEMBER && kind != KAP_CATALOG_KEYRING)
             kap_catalog_each(c, (enum kap_catalog_kind)kind, fn, w);
 }
 
-static bool count_one(void *ctx, const struct kap_catalog_entry *e)
+static bool find_any(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
-    w->n += contents_of(w, e) != 0;
+    w->n += hash_contents(w, e) != 0;
     return w->n == 0;
 }
 
-bool kap_outline_is_empty(struct kap_catalog *c, const struct kap_outline_form *form)
+bool kap_outline_is_empty(struct kap_catalog *c, const struct kap_outline_hasher *hasher)
 {
-    struct walk w = { .form = form };
-    each(c, count_one, &w);
+    struct walk w = { .hasher = hasher };
+    visit_definitions(c, find_any, &w);
     return w.n == 0;
 }
 
@@ -64,69 +65,71 @@ static uint64_t get_number(const char *p)
     return v;
 }
 
-static bool write_one(void *ctx, const struct kap_catalog_entry *e)
+static bool write_item(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
-    const uint64_t contents = kap_catalog_is_provisional(e) ? 0 : contents_of(w, e);
+    const uint64_t contents = kap_catalog_is_provisional(e) ? 0 : hash_contents(w, e);
     if (contents && w->n++ < KAP_OUTLINE_MAX) {
-        put_number(w->out, name_of(e));
+        put_number(w->out, hash_name(e));
         put_number(w->out, contents);
     }
     return w->n <= KAP_OUTLINE_MAX;
 }
 
-enum kap_status kap_outline_write(struct kap_catalog *c, const struct kap_outline_form *form, struct kap_buf *out,
+enum kap_status kap_outline_write(struct kap_catalog *c, const struct kap_outline_hasher *hasher, struct kap_buf *out,
                                   struct kap_error *err)
 {
-    struct walk w = { .form = form, .out = out };
-    each(c, write_one, &w);
+    struct walk w = { .hasher = hasher, .out = out };
+    visit_definitions(c, write_item, &w);
     if (w.n > KAP_OUTLINE_MAX)
         return kap_fail(err, KAP_ELIMIT, "this server has more than %d definitions", KAP_OUTLINE_MAX);
     return KAP_OK;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
-    const uint64_t x = ((const struct line *)a)->name, y = ((const struct line *)b)->name;
+    const uint64_t x = ((const struct outline_item *)a)->name, y = ((const struct outline_item *)b)->name;
     return x < y ? -1 : x > y;
 }
 
-static bool compare_one(void *ctx, const struct kap_catalog_entry *e)
+static bool count_conflict(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
-    const struct line wanted = { .name = name_of(e) };
-    const struct line *other = w->nothers ? bsearch(&wanted, w->others, w->nothers, sizeof wanted, by_name) : NULL;
-    const uint64_t contents = other ? contents_of(w, e) : 0;
+    const struct outline_item wanted = { .name = hash_name(e) };
+    const struct outline_item *other = w->nothers
+                                           ? bsearch(&wanted, w->others, w->nothers, sizeof wanted, compare_names)
+                                           : NULL;
+    const uint64_t contents = other ? hash_contents(w, e) : 0;
     if (!contents || contents == other->contents)
         return true;
-    if (w->n < NAMED)
+    if (w->n < NAMES_SHOWN)
         kap_buf_addf(w->out, "%s%s %.*s", w->n ? ", " : "", kap_catalog_kind_name(e->kind), KAP_STR_ARG(e->id));
     w->n++;
     return true;
 }
 
-static bool count_final(void *ctx, const struct kap_catalog_entry *e)
+static bool find_non_provisional(void *ctx, const struct kap_catalog_entry *e)
 {
-    return kap_catalog_is_provisional(e) || count_one(ctx, e);
+    return kap_catalog_is_provisional(e) || find_any(ctx, e);
 }
 
-size_t kap_outline_compare(struct kap_catalog *c, const struct kap_outline_form *form, struct kap_str other,
+size_t kap_outline_compare(struct kap_catalog *c, const struct kap_outline_hasher *hasher, struct kap_str other,
                            struct kap_buf *names)
 {
-    struct walk final = { .form = form };
-    each(c, count_final, &final);
-    if (final.n == 0)
+    struct walk non_provisional = { .hasher = hasher };
+    visit_definitions(c, find_non_provisional, &non_provisional);
+    if (non_provisional.n == 0)
         return 0; /* nobody has defined anything here, as in a cluster that empty servers have just formed */
-    const size_t n = KAP_MIN(other.n / sizeof(struct line), (size_t)KAP_OUTLINE_MAX);
-    struct line *lines = KAP_ARRAY(struct line, n + 1);
+    const size_t n = KAP_MIN(other.n / sizeof(struct outline_item), (size_t)KAP_OUTLINE_MAX);
+    struct outline_item *items = KAP_ARRAY(struct outline_item, n + 1);
     for (size_t i = 0; i < n; i++)
-        lines[i] = (struct line){ get_number(other.p + i * sizeof *lines),
-                                  get_number(other.p + i * sizeof *lines + 8) };
-    qsort(lines, n, sizeof *lines, by_name);
-    struct walk w = { .form = form, .out = names, .others = lines, .nothers = n };
-    each(c, compare_one, &w);
-    if (w.n > NAMED)
-        kap_buf_addf(names, " and %zu more", w.n - NAMED);
-    kap_free(lines);
+        items[i] = (struct outline_item){ get_number(other.p + i * sizeof *items),
+                                          get_number(other.p + i * sizeof *items + 8) };
+    qsort(items, n, sizeof *items, compare_names);
+    struct walk w = { .hasher = hasher, .out = names, .others = items, .nothers = n };
+    visit_definitions(c, count_conflict, &w);
+    if (w.n > NAMES_SHOWN)
+        kap_buf_addf(names, " and %zu more", w.n - NAMES_SHOWN);
+    kap_free(items);
     return w.n;
 }

@@ -12,10 +12,10 @@
 #include <openssl/hmac.h>
 #include <stdio.h>
 
-enum { KEPT = 8, TOKEN_BYTES = 16 };
+enum { RING_SLOTS = 8, TOKEN_BYTES = 16 };
 /* After the proof, any member of that cluster may inform the server that it was added: the adding member may fail
  * in that moment. */
-#define AGREED_NS (INT64_C(600) * 1000000000)
+#define PERMITTED_NS (INT64_C(600) * 1000000000)
 
 struct kap_join_tokens {
     const struct kap_clock *clock;
@@ -23,12 +23,12 @@ struct kap_join_tokens {
     struct {
         char text[KAP_JOIN_TOKEN_LEN + 1];
         int64_t until_ns; /* 0: none */
-    } tokens[KEPT];
+    } tokens[RING_SLOTS];
     struct {
         kap_uuid cluster_id;
         int64_t until_ns;
-    } agreed[KEPT];
-    size_t ntokens, nagreed; /* so far */
+    } permitted[RING_SLOTS];
+    size_t ntokens, npermitted; /* so far */
 };
 
 struct kap_join_tokens *kap_join_tokens_new(const struct kap_clock *clock)
@@ -57,7 +57,7 @@ void kap_join_tokens_create(struct kap_join_tokens *c, char ret[KAP_JOIN_TOKEN_L
         kap_buf_addf(&text, "%s%02x", i && i % 2 == 0 ? "-" : "", random[i]);
     memcpy(ret, text.p, KAP_JOIN_TOKEN_LEN + 1);
     kap_lock(&c->lock);
-    const size_t at = c->ntokens++ % KEPT;
+    const size_t at = c->ntokens++ % RING_SLOTS;
     memcpy(c->tokens[at].text, ret, KAP_JOIN_TOKEN_LEN + 1);
     c->tokens[at].until_ns = kap_clock_mono(c->clock) + KAP_JOIN_TOKEN_NS;
     kap_unlock(&c->lock);
@@ -69,23 +69,23 @@ static void add_part(struct kap_buf *out, struct kap_str s)
     kap_buf_add(out, s);
 }
 
-void kap_join_prove(struct kap_str token, const struct kap_join *join, unsigned char ret[KAP_JOIN_PROOF_BYTES])
+void kap_join_prove(struct kap_str token, const struct kap_join_parties *join, unsigned char ret[KAP_JOIN_PROOF_BYTES])
 {
-    KAP_AUTO_BUF struct kap_buf secret = { 0 }, said = { 0 };
+    KAP_AUTO_BUF struct kap_buf secret = { 0 }, message = { 0 };
     unsigned n = KAP_JOIN_PROOF_BYTES;
     for (size_t i = 0; i < token.n; i++)
         if (isalnum((unsigned char)token.p[i]))
             kap_buf_addc(&secret, (char)tolower((unsigned char)token.p[i]));
-    kap_buf_adds(&said, join->asks ? "kapacitor ask 1\n" : "kapacitor join 1\n");
-    add_part(&said, join->cluster_id);
-    add_part(&said, join->adder_key);
-    add_part(&said, join->member_key);
-    HMAC(EVP_sha256(), secret.n ? secret.p : "", (int)secret.n, (const unsigned char *)said.p, said.n, ret, &n);
+    kap_buf_adds(&message, join->is_join_request ? "kapacitor ask 1\n" : "kapacitor join 1\n");
+    add_part(&message, join->cluster_id);
+    add_part(&message, join->adder_key);
+    add_part(&message, join->member_key);
+    HMAC(EVP_sha256(), secret.n ? secret.p : "", (int)secret.n, (const unsigned char *)message.p, message.n, ret, &n);
     if (secret.n)
         OPENSSL_cleanse(secret.p, secret.n);
 }
 
-void kap_join_secret(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1])
+void kap_join_derive_token(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1])
 {
     enum { ROUNDS = 100000 };
     static const unsigned char salt[] = "kapacitor cluster";
@@ -96,19 +96,20 @@ void kap_join_secret(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1])
     OPENSSL_cleanse(bytes, sizeof bytes);
 }
 
-bool kap_join_is_proved(struct kap_str token, const struct kap_join *join, struct kap_str proof)
+bool kap_join_is_proved(struct kap_str token, const struct kap_join_parties *join, struct kap_str proof)
 {
-    unsigned char wanted[KAP_JOIN_PROOF_BYTES];
-    if (token.n == 0 || proof.n != sizeof wanted)
+    unsigned char expected[KAP_JOIN_PROOF_BYTES];
+    if (token.n == 0 || proof.n != sizeof expected)
         return false;
-    kap_join_prove(token, join, wanted);
-    return CRYPTO_memcmp(wanted, proof.p, sizeof wanted) == 0;
+    kap_join_prove(token, join, expected);
+    return CRYPTO_memcmp(expected, proof.p, sizeof expected) == 0;
 }
 
 /* Under the lock. Uses the token up. */
-static bool proves_token(struct kap_join_tokens *c, const struct kap_join *join, struct kap_str proof, int64_t now_ns)
+static bool consume_token(struct kap_join_tokens *c, const struct kap_join_parties *join, struct kap_str proof,
+                          int64_t now_ns)
 {
-    for (size_t i = 0; i < KEPT; i++) {
+    for (size_t i = 0; i < RING_SLOTS; i++) {
         if (c->tokens[i].until_ns <= now_ns || !kap_join_is_proved(kap_str(c->tokens[i].text), join, proof))
             continue;
         OPENSSL_cleanse(&c->tokens[i], sizeof c->tokens[i]);
@@ -117,19 +118,19 @@ static bool proves_token(struct kap_join_tokens *c, const struct kap_join *join,
     return false;
 }
 
-bool kap_join_tokens_has(struct kap_join_tokens *c, const struct kap_join *join, struct kap_str proof)
+bool kap_join_tokens_redeem(struct kap_join_tokens *c, const struct kap_join_parties *join, struct kap_str proof)
 {
     const int64_t now_ns = kap_clock_mono(c->clock);
-    bool has = false;
+    bool is_permitted = false;
     kap_lock(&c->lock);
-    for (size_t i = 0; i < KEPT && !has; i++)
-        has = c->agreed[i].until_ns > now_ns && kap_str_is(join->cluster_id, c->agreed[i].cluster_id);
-    if (!has && join->cluster_id.n == KAP_UUID_LEN && proves_token(c, join, proof, now_ns)) {
-        const size_t at = c->nagreed++ % KEPT;
-        memcpy(c->agreed[at].cluster_id, join->cluster_id.p, KAP_UUID_LEN);
-        c->agreed[at].until_ns = now_ns + AGREED_NS;
-        has = true;
+    for (size_t i = 0; i < RING_SLOTS && !is_permitted; i++)
+        is_permitted = c->permitted[i].until_ns > now_ns && kap_str_is(join->cluster_id, c->permitted[i].cluster_id);
+    if (!is_permitted && join->cluster_id.n == KAP_UUID_LEN && consume_token(c, join, proof, now_ns)) {
+        const size_t at = c->npermitted++ % RING_SLOTS;
+        memcpy(c->permitted[at].cluster_id, join->cluster_id.p, KAP_UUID_LEN);
+        c->permitted[at].until_ns = now_ns + PERMITTED_NS;
+        is_permitted = true;
     }
     kap_unlock(&c->lock);
-    return has;
+    return is_permitted;
 }

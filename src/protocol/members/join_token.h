@@ -17,9 +17,9 @@ enum { KAP_JOIN_TOKEN_LEN = 39, KAP_JOIN_PROOF_BYTES = 32 };
 #define KAP_JOIN_TOKEN_NS (INT64_C(3600) * 1000000000)
 
 /* Who wants to add whom. Keys are empty where they mean nothing: see protocol/members/member.h. */
-struct kap_join {
+struct kap_join_parties {
     struct kap_str cluster_id, adder_key, member_key;
-    bool asks; /* the member proves it, which asks to be added; cluster_id is its own */
+    bool is_join_request; /* the member proves it, which asks to be added; cluster_id is its own */
 };
 
 struct kap_join_tokens;
@@ -28,15 +28,15 @@ void kap_join_tokens_free(struct kap_join_tokens *c); /* NULL is fine */
 /* A new token: "3f0a-.." of 128 random bits. The oldest one goes when there are many. */
 void kap_join_tokens_create(struct kap_join_tokens *c, char ret[KAP_JOIN_TOKEN_LEN + 1]);
 /* Is it agreed that this cluster adds us? `proof`: of a token, which is used up; without one, that was given before counts. */
-bool kap_join_tokens_has(struct kap_join_tokens *c, const struct kap_join *join, struct kap_str proof);
+bool kap_join_tokens_redeem(struct kap_join_tokens *c, const struct kap_join_parties *join, struct kap_str proof);
 
 /* Dashes, blanks and the case of letters in the token do not matter. */
-void kap_join_prove(struct kap_str token, const struct kap_join *join, unsigned char ret[KAP_JOIN_PROOF_BYTES]);
-bool kap_join_is_proved(struct kap_str token, const struct kap_join *join, struct kap_str proof);
+void kap_join_prove(struct kap_str token, const struct kap_join_parties *join, unsigned char ret[KAP_JOIN_PROOF_BYTES]);
+bool kap_join_is_proved(struct kap_str token, const struct kap_join_parties *join, struct kap_str proof);
 
 /* The token that the shared secret of the configuration stands for. It takes a while to compute, so that few secrets
  * can be tried by whoever has a proof. */
 enum { KAP_JOIN_SECRET_LEN = 64 };
-void kap_join_secret(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1]);
+void kap_join_derive_token(struct kap_str secret, char ret[KAP_JOIN_SECRET_LEN + 1]);
 
 #endif

@@ -53,7 +53,7 @@ static void put_ring(struct kap_catalog *c, const struct kap_keyring *ring)
     (void)kap_catalog_put(c, KAP_CATALOG_KEYRING, ring_id, kap_buf_str(&b), 0, NULL);
 }
 
-static struct kap_seal_key fresh_key(struct kap_random *random)
+static struct kap_seal_key generate_key(struct kap_random *random)
 {
     struct kap_seal_key key = { .n = KAP_SEAL_KEY_BYTES };
     if (!random)
@@ -71,30 +71,31 @@ void kap_keyring_rotate(struct kap_catalog *c, bool alone, struct kap_random *ra
     /* rotations in quick succession: the last key is the one that no member encrypts with yet */
     if (ring.n == KAP_SEAL_KEYS)
         ring.n--;
-    ring.keys[ring.n++] = fresh_key(random);
+    ring.keys[ring.n++] = generate_key(random);
     ring.stage = ring.n > 1 ? KAP_KEYRING_INSTALL : KAP_KEYRING_STEADY;
     put_ring(c, &ring);
 }
 
-static bool is_ours(struct kap_str self, struct kap_str origin, const struct kap_str *linked, size_t n)
+static bool is_responsible(struct kap_str self, struct kap_str origin, const struct kap_str *linked, size_t n)
 {
-    bool smallest = true;
+    bool has_smallest_id = true;
     for (size_t i = 0; i < n; i++) {
         if (kap_str_eq(linked[i], origin))
             return false;
-        smallest &= kap_str_cmp(self, linked[i]) < 0;
+        has_smallest_id &= kap_str_cmp(self, linked[i]) < 0;
     }
-    return smallest || kap_str_eq(self, origin);
+    return has_smallest_id || kap_str_eq(self, origin);
 }
 
-bool kap_keyring_settle(struct kap_catalog *c, struct kap_str self, const struct kap_str *linked, size_t n)
+bool kap_keyring_advance(struct kap_catalog *c, struct kap_str self, const struct kap_str *linked, size_t n)
 {
     struct kap_keyring ring;
     const struct kap_catalog_entry *e = kap_catalog_get(c, KAP_CATALOG_KEYRING, ring_id);
-    if (!e || !kap_keyring_get(c, &ring) || ring.stage == KAP_KEYRING_STEADY || !is_ours(self, e->origin, linked, n))
+    if (!e || !kap_keyring_get(c, &ring) || ring.stage == KAP_KEYRING_STEADY ||
+        !is_responsible(self, e->origin, linked, n))
         return false;
     for (size_t i = 0; i < n; i++)
-        if (!kap_catalog_is_at(c, KAP_CATALOG_KEYRING, ring_id, linked[i]))
+        if (!kap_catalog_is_durable_at(c, KAP_CATALOG_KEYRING, ring_id, linked[i]))
             return false;
     if (ring.stage == KAP_KEYRING_INSTALL) {
         const struct kap_seal_key fresh = ring.keys[ring.n - 1];

@@ -33,6 +33,6 @@ bool kap_keyring_get(struct kap_catalog *c, struct kap_keyring *ret);
 void kap_keyring_rotate(struct kap_catalog *c, bool alone, struct kap_random *random);
 /* Takes the next step of a rotation if it is due and ours to take. `linked`: the members that can be reached.
  * True: it was taken. */
-bool kap_keyring_settle(struct kap_catalog *c, struct kap_str self, const struct kap_str *linked, size_t n);
+bool kap_keyring_advance(struct kap_catalog *c, struct kap_str self, const struct kap_str *linked, size_t n);
 
 #endif

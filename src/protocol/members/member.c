@@ -6,43 +6,45 @@
 /* ---- members as bytes ---- */
 
 #define TEXT(field) offsetof(struct kap_member_info, field)
-static const size_t texts[] = { TEXT(gossip_address), TEXT(rpc_address), TEXT(api_address), TEXT(roles),
-                                TEXT(hostname),       TEXT(key),         TEXT(machine),     TEXT(said) };
+static const size_t string_offsets[] = { TEXT(gossip_address), TEXT(rpc_address),
+                                         TEXT(api_address),    TEXT(roles),
+                                         TEXT(hostname),       TEXT(key),
+                                         TEXT(machine),        TEXT(configured_addresses) };
 
-static struct kap_str *text_at(struct kap_member_info *info, size_t i)
+static struct kap_str *string_field_at(struct kap_member_info *info, size_t i)
 {
-    return (struct kap_str *)(void *)((char *)info + texts[i]);
+    return (struct kap_str *)(void *)((char *)info + string_offsets[i]);
 }
 
-static struct kap_str text_of(const struct kap_member_info *info, size_t i)
+static struct kap_str get_string_field(const struct kap_member_info *info, size_t i)
 {
-    return *(const struct kap_str *)(const void *)((const char *)info + texts[i]);
+    return *(const struct kap_str *)(const void *)((const char *)info + string_offsets[i]);
 }
 
 void members_info_copy(struct kap_member_info *to, const struct kap_member_info *from)
 {
     *to = *from;
-    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
-        const struct kap_str s = text_of(from, i);
-        *text_at(to, i) = kap_strn(kap_strndup(s.n ? s.p : "", s.n), s.n);
+    for (size_t i = 0; i < KAP_COUNT(string_offsets); i++) {
+        const struct kap_str s = get_string_field(from, i);
+        *string_field_at(to, i) = kap_strn(kap_strndup(s.n ? s.p : "", s.n), s.n);
     }
 }
 
 void members_info_done(struct kap_member_info *info)
 {
-    for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        free((void *)(uintptr_t)text_at(info, i)->p);
+    for (size_t i = 0; i < KAP_COUNT(string_offsets); i++)
+        free((void *)(uintptr_t)string_field_at(info, i)->p);
 }
 
-bool members_info_same(const struct kap_member_info *a, const struct kap_member_info *b)
+bool members_info_equal(const struct kap_member_info *a, const struct kap_member_info *b)
 {
-    for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        if (!kap_str_eq(text_of(a, i), text_of(b, i)))
+    for (size_t i = 0; i < KAP_COUNT(string_offsets); i++)
+        if (!kap_str_eq(get_string_field(a, i), get_string_field(b, i)))
             return false;
     return strcmp(a->id, b->id) == 0 && a->fixed == b->fixed;
 }
 
-Kap__Rpc__MemberInfo members_info_message(const struct kap_member_info *i, uint64_t added)
+Kap__Rpc__MemberInfo members_info_encode(const struct kap_member_info *i, uint64_t added)
 {
     Kap__Rpc__MemberInfo m = KAP__RPC__MEMBER_INFO__INIT;
     m.id = kap_pb(kap_str(i->id));
@@ -52,14 +54,14 @@ Kap__Rpc__MemberInfo members_info_message(const struct kap_member_info *i, uint6
     m.roles = kap_pb(i->roles);
     m.hostname = kap_pb(i->hostname);
     m.public_key = kap_pb(i->key);
-    m.said = kap_pb(i->said);
+    m.said = kap_pb(i->configured_addresses);
     m.fixed = i->fixed;
     m.machine = kap_pb(i->machine);
     m.added = added;
     return m;
 }
 
-bool members_info_read(const Kap__Rpc__MemberInfo *m, struct kap_member_info *ret)
+bool members_info_decode(const Kap__Rpc__MemberInfo *m, struct kap_member_info *ret)
 {
     if (!m || !kap_uuid_valid(kap_pb_str(m->id)) || m->public_key.len > KAP_KEY_BYTES)
         return false;
@@ -70,7 +72,7 @@ bool members_info_read(const Kap__Rpc__MemberInfo *m, struct kap_member_info *re
         .roles = kap_pb_str(m->roles),
         .hostname = kap_pb_str(m->hostname),
         .key = kap_pb_str(m->public_key),
-        .said = kap_pb_str(m->said),
+        .configured_addresses = kap_pb_str(m->said),
         .fixed = m->fixed,
         .machine = kap_pb_str(m->machine),
     };
@@ -82,7 +84,7 @@ bool members_info_read(const Kap__Rpc__MemberInfo *m, struct kap_member_info *re
 void members_put(struct kap_members *m, const struct kap_member_info *i, uint64_t added)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const Kap__Rpc__MemberInfo message = members_info_message(i, added);
+    const Kap__Rpc__MemberInfo message = members_info_encode(i, added);
     kap_rpc_pack(&b, &message.base);
     /* Cannot fail: the ID is a UUID and the addresses are ours to bound. */
     (void)kap_catalog_put(m->catalog, KAP_CATALOG_MEMBER, kap_str(i->id), kap_buf_str(&b), 0, NULL);
@@ -106,16 +108,16 @@ static void list_add(struct kap_members *m, const struct kap_member_info *info, 
 }
 
 /* What others found out about our addresses holds until our configuration says something else. */
-static void take_own(struct kap_members *m, const struct kap_member_info *entry, uint64_t added)
+static void apply_own_entry(struct kap_members *m, const struct kap_member_info *entry, uint64_t added)
 {
     struct kap_member_info self = m->self;
     m->list[0].added = added;
-    if (!kap_str_eq(entry->said, m->self.said))
+    if (!kap_str_eq(entry->configured_addresses, m->self.configured_addresses))
         return;
     self.gossip_address = entry->gossip_address;
     self.rpc_address = entry->rpc_address;
     self.api_address = entry->api_address;
-    if (members_info_same(&self, &m->self))
+    if (members_info_equal(&self, &m->self))
         return;
     struct kap_member_info copies[2];
     members_info_copy(&copies[0], &self);
@@ -126,14 +128,15 @@ static void take_own(struct kap_members *m, const struct kap_member_info *entry,
     m->list[0].info = copies[1];
 }
 
-static bool list_entry(void *ctx, const struct kap_catalog_entry *e)
+static bool load_entry(void *ctx, const struct kap_catalog_entry *e)
 {
     struct kap_members *m = ctx;
     Kap__Rpc__MemberInfo *message = kap__rpc__member_info__unpack(NULL, e->blob.n, (const uint8_t *)e->blob.p);
     struct kap_member_info info;
-    if (message && members_info_read(message, &info) && kap_str_eq(kap_str(info.id), e->id) && m->n < KAP_MEMBERS_MAX) {
+    if (message && members_info_decode(message, &info) && kap_str_eq(kap_str(info.id), e->id) &&
+        m->n < KAP_MEMBERS_MAX) {
         if (strcmp(info.id, m->self.id) == 0)
-            take_own(m, &info, message->added);
+            apply_own_entry(m, &info, message->added);
         else
             list_add(m, &info, message->added);
     }
@@ -142,9 +145,9 @@ static bool list_entry(void *ctx, const struct kap_catalog_entry *e)
     return true;
 }
 
-static int by_added(const void *a, const void *b)
+static int compare_added(const void *a, const void *b)
 {
-    const struct listed *x = a, *y = b;
+    const struct listed_member *x = a, *y = b;
     if (x->added != y->added)
         return x->added < y->added ? -1 : 1;
     return strcmp(x->info.id, y->info.id);
@@ -154,9 +157,9 @@ void members_load(struct kap_members *m)
 {
     list_clear(m);
     list_add(m, &m->self, 0);
-    kap_catalog_each(m->catalog, KAP_CATALOG_MEMBER, list_entry, m);
+    kap_catalog_each(m->catalog, KAP_CATALOG_MEMBER, load_entry, m);
     if (m->n > 1)
-        qsort(m->list + 1, m->n - 1, sizeof *m->list, by_added);
+        qsort(m->list + 1, m->n - 1, sizeof *m->list, compare_added);
 }
 
 size_t kap_members_count(const struct kap_members *m)
@@ -177,16 +180,16 @@ const struct kap_member_info *kap_members_find(const struct kap_members *m, stru
     return NULL;
 }
 
-void kap_members_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX])
+void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX])
 {
     size_t own = 0; /* how many come before ourselves */
-    while (own + 1 < m->n && by_added(&m->list[own + 1], &m->list[0]) < 0)
+    while (own + 1 < m->n && compare_added(&m->list[own + 1], &m->list[0]) < 0)
         own++;
     for (size_t i = 0; i < KAP_MIN(m->n, (size_t)KAP_MEMBERS_MAX); i++)
         ret[i] = i < own ? i + 1 : i == own ? 0 : i;
 }
 
-uint64_t members_added(const struct kap_members *m, struct kap_str id)
+uint64_t members_get_added_seq(const struct kap_members *m, struct kap_str id)
 {
     for (size_t i = 0; i < m->n; i++)
         if (kap_str_is(id, m->list[i].info.id))
@@ -204,7 +207,7 @@ const char *kap_members_self(const struct kap_members *m)
     return m->self.id;
 }
 
-bool kap_members_initialized(const struct kap_members *m)
+bool kap_members_is_initialized(const struct kap_members *m)
 {
     return m->n > 1;
 }
@@ -218,12 +221,12 @@ struct kap_members *kap_members_new(const struct kap_members_config *config, con
     m->catalog = config->catalog;
     m->random = config->random;
     m->process = kap_random_system_seed() | 1;
-    m->keyring = config->keyring;
+    m->manages_keyring = config->manages_keyring;
     members_info_copy(&m->self, &config->self);
-    char *said = kap_asprintf("%.*s %.*s %.*s", KAP_STR_ARG(config->self.gossip_address),
-                              KAP_STR_ARG(config->self.rpc_address), KAP_STR_ARG(config->self.api_address));
-    free((void *)(uintptr_t)m->self.said.p);
-    m->self.said = kap_str(said);
+    char *configured = kap_asprintf("%.*s %.*s %.*s", KAP_STR_ARG(config->self.gossip_address),
+                                    KAP_STR_ARG(config->self.rpc_address), KAP_STR_ARG(config->self.api_address));
+    free((void *)(uintptr_t)m->self.configured_addresses.p);
+    m->self.configured_addresses = kap_str(configured);
     memcpy(m->cluster_id, config->cluster_id.p, KAP_MIN(config->cluster_id.n, (size_t)KAP_UUID_LEN));
     m->join = members_join_new(&config->join);
     members_load(m);
@@ -236,20 +239,20 @@ void kap_members_free(struct kap_members *m)
         return;
     list_clear(m);
     members_info_done(&m->self);
-    for (struct asked *a = m->asked, *next; a; a = next) {
+    for (struct pending_call *a = m->calls, *next; a; a = next) {
         next = a->next;
-        members_asked_free(a);
+        members_pending_call_free(a);
     }
-    for (struct reach *r = m->reaches, *next; r; r = next) {
+    for (struct address_search *r = m->searches, *next; r; r = next) {
         next = r->next;
-        members_reach_free(r);
+        members_search_free(r);
     }
     members_join_free(m->join);
     kap_free(m->list);
     kap_free(m);
 }
 
-uint64_t members_next_stamp(const struct kap_members *m)
+uint64_t members_next_added_seq(const struct kap_members *m)
 {
     uint64_t last = 0;
     for (size_t i = 0; i < m->n; i++)
@@ -260,34 +263,35 @@ uint64_t members_next_stamp(const struct kap_members *m)
 /* Writes our own entry if it is missing or differs. `others`: only if another member wrote it, for the present
  * process. A change by another process with our identity is not answered at once, or the two would continue for
  * ever. */
-static void write_own(struct kap_members *m, bool others)
+static void write_own_entry(struct kap_members *m, bool only_to_claim)
 {
     const struct kap_catalog_entry *own = kap_catalog_get(m->catalog, KAP_CATALOG_MEMBER, kap_str(m->self.id));
     Kap__Rpc__MemberInfo *message = own ? kap__rpc__member_info__unpack(NULL, own->blob.n, (const uint8_t *)own->blob.p)
                                         : NULL;
     struct kap_member_info info;
-    const bool read = message && members_info_read(message, &info);
-    const bool wanted = others ? read && !kap_str_is(own->origin, m->self.id) && kap_str_eq(info.said, m->self.said)
-                               : !read || !members_info_same(&info, &m->self);
-    const uint64_t added = message ? message->added : members_next_stamp(m);
+    const bool is_valid = message && members_info_decode(message, &info);
+    const bool must_write = only_to_claim ? is_valid && !kap_str_is(own->origin, m->self.id) &&
+                                                kap_str_eq(info.configured_addresses, m->self.configured_addresses)
+                                          : !is_valid || !members_info_equal(&info, &m->self);
+    const uint64_t added = message ? message->added : members_next_added_seq(m);
     if (message)
         kap__rpc__member_info__free_unpacked(message, NULL);
-    if (wanted)
+    if (must_write)
         members_put(m, &m->self, added);
 }
 
-void kap_members_claim(struct kap_members *m)
+void kap_members_claim_own_entry(struct kap_members *m)
 {
-    write_own(m, true);
+    write_own_entry(m, true);
 }
 
 void kap_members_start(struct kap_members *m)
 {
-    write_own(m, false);
+    write_own_entry(m, false);
     m->io.list_changed(m->io.ctx);
 }
 
-void kap_members_changed(struct kap_members *m, const struct kap_catalog_entry *e)
+void kap_members_handle_change(struct kap_members *m, const struct kap_catalog_entry *e)
 {
     (void)e;
     members_load(m);
@@ -296,12 +300,12 @@ void kap_members_changed(struct kap_members *m, const struct kap_catalog_entry *
 
 /* ---- keys ---- */
 
-bool members_key_fits(const struct kap_members *m, const struct kap_member_info *info, struct kap_str key)
+bool members_key_matches(const struct kap_members *m, const struct kap_member_info *info, struct kap_str key)
 {
     return m->self.key.n == 0 || (key.n > 0 && kap_str_eq(info->key, key));
 }
 
-void members_notice(struct kap_members *m, struct kap_str member, const char *fmt, ...)
+void members_warn(struct kap_members *m, struct kap_str member, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
@@ -313,15 +317,15 @@ void members_notice(struct kap_members *m, struct kap_str member, const char *fm
 
 /* ---- accepted peers ---- */
 
-static enum kap_rpc_welcome refuse(struct kap_members *m, const struct kap_member_info *info, struct kap_str address,
-                                   struct kap_str key)
+static enum kap_rpc_welcome refuse_wrong_key(struct kap_members *m, const struct kap_member_info *info,
+                                             struct kap_str address, struct kap_str key)
 {
     char shown[KAP_FINGERPRINT_BYTES], listed[KAP_FINGERPRINT_BYTES];
-    members_notice(m, kap_str(info->id),
-                   "refused: a process at %.*s claims to be this member, but shows the key %s, not the %s that was "
-                   "vouched for",
-                   KAP_STR_ARG(address), key.n ? kap_key_fingerprint(key, shown) : "(none)",
-                   info->key.n ? kap_key_fingerprint(info->key, listed) : "(none)");
+    members_warn(m, kap_str(info->id),
+                 "refused: a process at %.*s claims to be this member, but shows the key %s, not the %s that was "
+                 "vouched for",
+                 KAP_STR_ARG(address), key.n ? kap_key_fingerprint(key, shown) : "(none)",
+                 info->key.n ? kap_key_fingerprint(info->key, listed) : "(none)");
     return KAP_WELCOME_REFUSED;
 }
 
@@ -331,33 +335,33 @@ bool members_has_joined(const struct kap_members *m, struct kap_str id)
     return e && kap_str_eq(e->origin, id);
 }
 
-enum kap_rpc_welcome kap_members_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
-                                       struct kap_str rpc_address, struct kap_str key)
+enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
+                                              struct kap_str rpc_address, struct kap_str key)
 {
-    const bool same = kap_str_is(cluster_id, m->cluster_id);
+    const bool is_same_cluster = kap_str_is(cluster_id, m->cluster_id);
     const struct kap_member_info *info = kap_members_find(m, id);
-    const struct target to = { .address = rpc_address, .key = key };
-    if (info && info != &m->list[0].info && !members_key_fits(m, info, key))
-        return refuse(m, info, rpc_address, key);
-    if (info && same) {
-        members_adopting_end(m, info->id);
+    const struct call_target to = { .address = rpc_address, .key = key };
+    if (info && info != &m->list[0].info && !members_key_matches(m, info, key))
+        return refuse_wrong_key(m, info, rpc_address, key);
+    if (info && is_same_cluster) {
+        members_end_adopting(m, info->id);
         return info == &m->list[0].info ? KAP_WELCOME_STRANGER : KAP_WELCOME_MEMBER;
     }
     if (info) {
         /* Until it has joined, every member that lists it informs it that it was added: the adding member may be
          * gone. */
         if (members_is_adopting(m, info->id) || !members_has_joined(m, id))
-            members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
+            members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
         else
-            members_notice(m, id,
-                           "a listed member says that it belongs to another cluster; if it was removed, remove it "
-                           "here as well");
+            members_warn(m, id,
+                         "a listed member says that it belongs to another cluster; if it was removed, remove it "
+                         "here as well");
         return KAP_WELCOME_STRANGER;
     }
-    if (same && kap_catalog_was_dropped(m->catalog, KAP_CATALOG_MEMBER, id)) {
+    if (is_same_cluster && kap_catalog_has_tombstone(m->catalog, KAP_CATALOG_MEMBER, id)) {
         KAP_AUTO_FREE char *member = kap_strndup(id.p, id.n);
         if (kap_uuid_valid(id)) /* sent only over a connection to the owner of this key */
-            members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, member);
+            members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, member);
         return KAP_WELCOME_REMOVED;
     }
     return KAP_WELCOME_STRANGER;

@@ -46,18 +46,19 @@ struct kap_member_info {
     struct kap_str key;     /* public, see net/rpc/tls.h; empty: keys mean nothing here */
     struct kap_str machine; /* what its machine calls itself; others may know it by that */
     unsigned fixed;         /* enum kap_member_fixed: the operator advertises these addresses */
-    struct kap_str said;    /* what the addresses were in its configuration when they were found out; see below */
+    struct kap_str
+        configured_addresses; /* what the addresses were in its configuration when they were found out; see below */
 };
 enum kap_member_fixed { KAP_FIXED_GOSSIP = 1, KAP_FIXED_RPC = 2, KAP_FIXED_API = 4 };
 
 struct kap_members_io {
-    /* Calls the RPC service (channel KAP_RPC_MEMBER) at an address; the answer is passed to kap_members_answer().
+    /* Calls the RPC service (channel KAP_RPC_MEMBER) at an address; the answer is passed to kap_members_handle_response().
      * Only the owner of this public key may get it; empty: anyone. */
     void (*call)(void *ctx, struct kap_str address, struct kap_str key, struct kap_str bytes, uint64_t token);
-    /* Answers kap_members_request(), then or later. */
+    /* Answers kap_members_handle_call(), then or later. */
     void (*reply)(void *ctx, uint64_t call, struct kap_str bytes);
     /* The IP address that a call came from, "" when it is not known; may be NULL. */
-    struct kap_str (*caller)(void *ctx, uint64_t call);
+    struct kap_str (*get_caller_ip)(void *ctx, uint64_t call);
     /* The operator's add or remove with this token is complete; err is set if it failed. With KAP_OK it says why a
      * removed member was not informed yet. `member`: the member concerned, empty if not known. */
     void (*finished)(void *ctx, uint64_t token, enum kap_status status, struct kap_str member,
@@ -73,13 +74,13 @@ struct kap_members_io {
     void *ctx;
     /* Does this server let itself be added to another cluster? `proof`: what the caller has of its consent. NULL:
      * always, unless there is a shared secret. */
-    bool (*consents)(void *ctx, const struct kap_join *join, struct kap_str proof);
+    bool (*permits_add)(void *ctx, const struct kap_join_parties *join, struct kap_str proof);
     /* Is it known that this member does not run any more? NULL: never. */
     bool (*is_gone)(void *ctx, const char *member);
     /* What is no fault; may be NULL. */
     void (*event)(void *ctx, const char *text, struct kap_str member);
     /* See protocol/catalog/outline.h; NULL: all of the blob counts. */
-    uint64_t (*contents)(void *ctx, const struct kap_catalog_entry *e);
+    uint64_t (*hash_contents)(void *ctx, const struct kap_catalog_entry *e);
     /* This server is alone, and a process at that address has its ID: it is to start again with a new identity. False: it cannot. */
     bool (*renew_identity)(void *ctx, struct kap_str address);
 };
@@ -97,7 +98,7 @@ struct kap_members_config {
     struct kap_str cluster_id;
     struct kap_catalog *catalog; /* borrowed; loaded already */
     struct kap_random *random;   /* for fresh cluster IDs and gossip keys; NULL: the system's */
-    bool keyring;                /* the cluster makes its own gossip keys, see protocol/members/keyring.h */
+    bool manages_keyring;        /* the cluster makes its own gossip keys, see protocol/members/keyring.h */
     struct kap_members_join join;
 };
 
@@ -106,17 +107,17 @@ void kap_members_free(struct kap_members *m);
 /* At start, after new, and whenever our own entry may say something else: writes it if so, and announces the list. */
 void kap_members_start(struct kap_members *m);
 /* After a change of the list: an entry about us that another member wrote becomes our own, which shows that we have joined. */
-void kap_members_claim(struct kap_members *m);
+void kap_members_claim_own_entry(struct kap_members *m);
 
 const char *kap_members_cluster_id(const struct kap_members *m);
 const char *kap_members_self(const struct kap_members *m);
-bool kap_members_initialized(const struct kap_members *m); /* more than one member is listed */
+bool kap_members_is_initialized(const struct kap_members *m); /* more than one member is listed */
 /* Listed members: ourselves first, then by the time at which they were added. */
 size_t kap_members_count(const struct kap_members *m);
 const struct kap_member_info *kap_members_at(const struct kap_members *m, size_t i);
 const struct kap_member_info *kap_members_find(const struct kap_members *m, struct kap_str id); /* NULL */
 /* Their places in the order in which all members show them: that of the adds. */
-void kap_members_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX]);
+void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX]);
 
 /* `token` comes back in io.finished, also for errors found at once. `fingerprint`: that the key of the member
  * must have; empty: the first key that answers is trusted. */
@@ -126,15 +127,15 @@ void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_addres
                                 struct kap_str join_token, uint64_t token);
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token);
 /* This machine has a new IP address: it replaces the old one in the entries that others have. */
-void kap_members_moved(struct kap_members *m, struct kap_str ip);
+void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip);
 
 /* A call on channel KAP_RPC_MEMBER; `from` is the caller's member ID as its hello gave it, `key` its public
  * key as the connection proved it. */
-void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call,
-                         struct kap_str bytes);
+void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call,
+                             struct kap_str bytes);
 /* status KAP_OK: `bytes` is the answer and `key` that of who gave it; else err says what happened. */
-void kap_members_answer(struct kap_members *m, uint64_t token, enum kap_status status, struct kap_str key,
-                        struct kap_str bytes, const struct kap_error *err);
+void kap_members_handle_response(struct kap_members *m, uint64_t token, enum kap_status status, struct kap_str key,
+                                 struct kap_str bytes, const struct kap_error *err);
 /* ---- joining by configuration ---- */
 
 /* To be called when it is due: at kap_members_deadline(), INT64_MAX for never. Times are those of a monotonic clock. */
@@ -144,17 +145,17 @@ void kap_members_stop_joining(struct kap_members *m); /* this process ends: no m
 /* This server is alone, was started just now, and will probably join others. */
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns);
 /* Why this server must not work alone: a cluster of `join` refuses it, or has removed it. NULL: it may. */
-const char *kap_members_exclusion(const struct kap_members *m);
+const char *kap_members_get_exclusion(const struct kap_members *m);
 /* Why the servers that `join` names are not one cluster. `may_pass`: it may be so by itself, soon. */
-void kap_members_join_problems(const struct kap_members *m, int64_t now_ns,
-                               void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
+void kap_members_each_join_problem(const struct kap_members *m, int64_t now_ns,
+                                   void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
 
 /* Forward io.changed of the catalog for kind MEMBER. */
-void kap_members_changed(struct kap_members *m, const struct kap_catalog_entry *e);
+void kap_members_handle_change(struct kap_members *m, const struct kap_catalog_entry *e);
 
 /* A peer's identity from its hello, and its public key as proved by the connection. Repeats the message about its
  * adoption or removal if necessary. */
-enum kap_rpc_welcome kap_members_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
-                                       struct kap_str rpc_address, struct kap_str key);
+enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
+                                              struct kap_str rpc_address, struct kap_str key);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-bool members_is_local(struct kap_str host)
+bool members_is_loopback(struct kap_str host)
 {
     static const char *const names[] = { "localhost", "localhost.localdomain", "[::1]", "::1", "ip6-localhost" };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
@@ -39,8 +39,8 @@ enum kap_status members_check_address(const struct kap_members *m, struct kap_st
     return KAP_OK;
 }
 
-enum kap_status members_explain(const struct kap_members *m, const char *address, enum kap_status status,
-                                struct kap_error *err)
+enum kap_status members_explain_no_response(const struct kap_members *m, const char *address, enum kap_status status,
+                                            struct kap_error *err)
 {
     const struct kap_str typed = kap_str(address), host = kap_address_split(typed).host,
                          port = kap_address_split(typed).port;
@@ -62,7 +62,7 @@ enum kap_status members_explain(const struct kap_members *m, const char *address
 
 /* ---- the addresses of a member ---- */
 
-static void set_address(struct kap_str *address, struct kap_str host)
+static void replace_host(struct kap_str *address, struct kap_str host)
 {
     char *text = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(kap_address_split(*address).port));
     free((void *)(uintptr_t)address->p);
@@ -72,18 +72,18 @@ static void set_address(struct kap_str *address, struct kap_str host)
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address)
 {
     const struct kap_str host = kap_address_split(rpc_address).host;
-    const bool as_it_says = kap_str_eq(rpc_address, info->rpc_address);
+    const bool is_announced = kap_str_eq(rpc_address, info->rpc_address);
     struct {
         unsigned bit;
         struct kap_str *address;
     } others[] = { { KAP_FIXED_GOSSIP, &info->gossip_address }, { KAP_FIXED_API, &info->api_address } };
     for (size_t i = 0; i < KAP_COUNT(others); i++) {
-        const bool wrong = !as_it_says ||
-                           (members_is_local(kap_address_split(*others[i].address).host) && !members_is_local(host));
-        if (wrong && !(info->fixed & others[i].bit))
-            set_address(others[i].address, host);
+        const bool is_wrong = !is_announced || (members_is_loopback(kap_address_split(*others[i].address).host) &&
+                                                !members_is_loopback(host));
+        if (is_wrong && !(info->fixed & others[i].bit))
+            replace_host(others[i].address, host);
     }
-    if (as_it_says)
+    if (is_announced)
         return;
     free((void *)(uintptr_t)info->rpc_address.p);
     info->rpc_address = kap_strn(kap_strndup(rpc_address.p, rpc_address.n), rpc_address.n);
@@ -91,85 +91,88 @@ void members_use_address(struct kap_member_info *info, struct kap_str rpc_addres
 
 /* ---- looking for one ---- */
 
-struct reach *members_reach_new(struct kap_members *m, const struct kap_member_info *whom,
-                                void (*done)(struct kap_members *m, struct reach *r, const char *address))
+struct address_search *members_search_new(struct kap_members *m, const struct kap_member_info *whom,
+                                          void (*done)(struct kap_members *m, struct address_search *r,
+                                                       const char *address))
 {
-    struct reach *r = KAP_NEW(struct reach);
+    struct address_search *r = KAP_NEW(struct address_search);
     members_info_copy(&r->info, whom);
     r->done = done;
-    r->next = m->reaches;
-    m->reaches = r;
+    r->next = m->searches;
+    m->searches = r;
     return r;
 }
 
-void members_reach_free(struct reach *r)
+void members_search_free(struct address_search *r)
 {
     for (size_t i = 0; i < r->n; i++) {
-        kap_free(r->tries[i].address);
-        kap_free(r->tries[i].why);
+        kap_free(r->candidates[i].address);
+        kap_free(r->candidates[i].why);
     }
     members_info_done(&r->info);
-    if (r->asked)
-        members_asked_free(r->asked);
+    if (r->prepare_call)
+        members_pending_call_free(r->prepare_call);
     kap_free(r);
 }
 
-void members_reach_try(struct reach *r, struct kap_str host, struct kap_str port)
+void members_search_add(struct address_search *r, struct kap_str host, struct kap_str port)
 {
-    if (host.n == 0 || r->n == KAP_COUNT(r->tries))
+    if (host.n == 0 || r->n == KAP_COUNT(r->candidates))
         return;
     char *address = port.n ? kap_asprintf(KAP_HOST_FORMAT ":%.*s", KAP_HOST_ARG(host), KAP_STR_ARG(port))
                            : kap_strndup(host.p, host.n);
     for (size_t i = 0; i < r->n; i++)
-        if (strcmp(r->tries[i].address, address) == 0) {
+        if (strcmp(r->candidates[i].address, address) == 0) {
             kap_free(address);
             return;
         }
-    r->tries[r->n++] = (struct reach_try){ .address = address };
+    r->candidates[r->n++] = (struct address_candidate){ .address = address };
 }
 
-static void decide(struct kap_members *m, struct reach *r)
+static void finish_search_if_decided(struct kap_members *m, struct address_search *r)
 {
     const char *found = NULL;
     for (size_t i = 0; i < r->n && !found; i++) {
-        if (r->tries[i].state == REACH_OPEN)
+        if (r->candidates[i].state == CANDIDATE_PENDING)
             return;
-        if (r->tries[i].state == REACH_FOUND)
-            found = r->tries[i].address;
+        if (r->candidates[i].state == CANDIDATE_FOUND)
+            found = r->candidates[i].address;
     }
-    struct reach **at = &m->reaches;
+    struct address_search **at = &m->searches;
     while (*at != r)
         at = &(*at)->next;
     *at = r->next;
-    for (struct asked *a = m->asked; a; a = a->next)
-        if (a->reach == r)
-            a->reach = NULL;
+    for (struct pending_call *a = m->calls; a; a = a->next)
+        if (a->search == r)
+            a->search = NULL;
     r->done(m, r, found);
-    members_reach_free(r);
+    members_search_free(r);
 }
 
-void members_reach_start(struct kap_members *m, struct reach *r)
+void members_search_start(struct kap_members *m, struct address_search *r)
 {
     for (size_t i = 0; i < r->n; i++) {
-        const struct target to = { .address = kap_str(r->tries[i].address) };
-        struct asked *a = members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__WHO, "");
-        a->reach = r;
-        a->at = i;
+        const struct call_target to = { .address = kap_str(r->candidates[i].address) };
+        struct pending_call *a = members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__WHO, "");
+        a->search = r;
+        a->index = i;
     }
     if (r->n == 0)
-        decide(m, r);
+        finish_search_if_decided(m, r);
 }
 
-void members_reach_heard(struct kap_members *m, const struct asked *a, const struct kap_member_info *info,
-                         struct kap_str key, const struct kap_error *err)
+void members_search_on_response(struct kap_members *m, const struct pending_call *a, const struct kap_member_info *info,
+                                struct kap_str key, const struct kap_error *err)
 {
-    struct reach *r = a->reach;
+    struct address_search *r = a->search;
     if (!r)
         return;
     const bool found = info && strcmp(info->id, r->info.id) == 0 &&
                        (m->self.key.n == 0 || kap_str_eq(r->info.key, key));
-    r->tries[a->at].state = found ? REACH_FOUND : REACH_FAILED;
+    r->candidates[a->index].state = found ? CANDIDATE_FOUND : CANDIDATE_FAILED;
     if (!found)
-        r->tries[a->at].why = kap_strdup(info ? "another member answers there" : err ? err->msg : "no response");
-    decide(m, r);
+        r->candidates[a->index].why = kap_strdup(info  ? "another member answers there"
+                                                 : err ? err->msg
+                                                       : "no response");
+    finish_search_if_decided(m, r);
 }

@@ -10,13 +10,13 @@ enum { CALLERS_MAX = 8 /* that add us at a time */ };
 /* ---- calls ---- */
 
 /* The caller is a listed member, and does not just know the ID of one. */
-static bool is_vouched_for(const struct kap_members *m, struct kap_str from, struct kap_str key)
+static bool is_authentic_member(const struct kap_members *m, struct kap_str from, struct kap_str key)
 {
     const struct kap_member_info *info = kap_members_find(m, from);
-    return info && info != &m->list[0].info && members_key_fits(m, info, key);
+    return info && info != &m->list[0].info && members_key_matches(m, info, key);
 }
 
-void members_asked_free(struct asked *a)
+void members_pending_call_free(struct pending_call *a)
 {
     kap_free(a->address);
     kap_free(a->fingerprint);
@@ -24,21 +24,21 @@ void members_asked_free(struct asked *a)
     kap_free(a);
 }
 
-static struct asked *send_call(struct kap_members *m, const struct target *to, const Kap__Rpc__MemberCall *call,
-                               int what, const char *member)
+static struct pending_call *send_call(struct kap_members *m, const struct call_target *to,
+                                      const Kap__Rpc__MemberCall *call, int purpose, const char *member)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_rpc_pack(&b, &call->base);
-    struct asked *a = KAP_NEW(struct asked);
+    struct pending_call *a = KAP_NEW(struct pending_call);
     a->token = ++m->last_token;
     a->operator_token = to->operator_token;
-    a->what = what;
+    a->purpose = purpose;
     memcpy(a->member, member, strlen(member));
     memcpy(a->cluster_id, m->cluster_id, sizeof a->cluster_id);
     a->address = kap_strndup(to->address.n ? to->address.p : "", to->address.n);
     a->fingerprint = kap_strndup(to->fingerprint.n ? to->fingerprint.p : "", to->fingerprint.n);
-    a->next = m->asked;
-    m->asked = a;
+    a->next = m->calls;
+    m->calls = a;
     m->io.call(m->io.ctx, kap_str(a->address), to->key, kap_buf_str(&b), a->token);
     return a;
 }
@@ -48,20 +48,20 @@ static struct kap_str prove_secret(const struct kap_members *m, struct kap_str k
                                    unsigned char ret[KAP_JOIN_PROOF_BYTES])
 {
     const struct kap_str secret = members_join_secret(m);
-    const struct kap_join join = { kap_str(m->cluster_id), m->self.key, key };
+    const struct kap_join_parties join = { kap_str(m->cluster_id), m->self.key, key };
     if (secret.n == 0 || (key.n == 0 && m->self.key.n))
         return KAP_STR("");
     kap_join_prove(secret, &join, ret);
     return kap_strn((const char *)ret, KAP_JOIN_PROOF_BYTES);
 }
 
-struct asked *members_call(struct kap_members *m, const struct target *to, Kap__Rpc__MemberCall__Kind kind,
-                           const char *about)
+struct pending_call *members_send_call(struct kap_members *m, const struct call_target *to,
+                                       Kap__Rpc__MemberCall__Kind kind, const char *about)
 {
     unsigned char proof[KAP_JOIN_PROOF_BYTES];
-    const bool adds = kind == KAP__RPC__MEMBER_CALL__KIND__PREPARE || kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT;
+    const bool is_add = kind == KAP__RPC__MEMBER_CALL__KIND__PREPARE || kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT;
     Kap__Rpc__MemberCall call = KAP__RPC__MEMBER_CALL__INIT;
-    Kap__Rpc__MemberInfo caller = members_info_message(&m->self, 0);
+    Kap__Rpc__MemberInfo caller = members_info_encode(&m->self, 0);
     Kap__Rpc__MemberInfo *items = KAP_ARRAY(Kap__Rpc__MemberInfo, m->n + 1);
     Kap__Rpc__MemberInfo **refs = KAP_ARRAY(Kap__Rpc__MemberInfo *, m->n + 1);
     call.kind = kind;
@@ -69,45 +69,45 @@ struct asked *members_call(struct kap_members *m, const struct target *to, Kap__
     call.cluster_id = kap_pb(kap_str(m->cluster_id));
     call.member_id = kap_pb(kap_str(about));
     call.caller = &caller;
-    call.consent = kap_pb(adds && !to->consent.n ? prove_secret(m, to->key, proof) : to->consent);
-    call.definitions = kap_pb(to->definitions);
-    int what = ASKED_PREPARE;
+    call.consent = kap_pb(is_add && !to->proof.n ? prove_secret(m, to->key, proof) : to->proof);
+    call.definitions = kap_pb(to->outline);
+    int purpose = CALL_PREPARE;
     if (kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT) {
-        what = ASKED_ADOPT;
+        purpose = CALL_ADOPT;
         for (size_t i = 0; i < m->n; i++) {
-            items[i] = members_info_message(&m->list[i].info, m->list[i].added);
+            items[i] = members_info_encode(&m->list[i].info, m->list[i].added);
             refs[i] = &items[i];
         }
         call.keyring = kap_pb(kap_keyring_blob(m->catalog));
         call.n_members = m->n;
         call.members = refs;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__REMOVED) {
-        what = ASKED_REMOVED;
+        purpose = CALL_REMOVED;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__REMOVE) {
-        what = ASKED_REMOVE;
+        purpose = CALL_REMOVE;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__WHO) {
-        what = ASKED_WHO;
+        purpose = CALL_SEARCH;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__JOIN) {
-        what = ASKED_JOIN;
+        purpose = CALL_JOIN;
     }
-    struct asked *a = send_call(m, to, &call, what, about);
+    struct pending_call *a = send_call(m, to, &call, purpose, about);
     kap_free(items);
     kap_free(refs);
     return a;
 }
 
-static void finish(struct kap_members *m, uint64_t token, enum kap_status status, const char *member,
-                   const struct kap_error *err)
+static void finish_command(struct kap_members *m, uint64_t token, enum kap_status status, const char *member,
+                           const struct kap_error *err)
 {
-    if (token & MEMBERS_JOIN_TOKEN)
-        members_join_finished(m, token, status, err);
+    if (token & MEMBERS_JOINER_FLAG)
+        members_join_on_add_finished(m, token, status, err);
     else if (token)
         m->io.finished(m->io.ctx, token, status, kap_str(member), err);
 }
 
-static struct target target_of(const struct kap_member_info *info, uint64_t token)
+static struct call_target make_target(const struct kap_member_info *info, uint64_t token)
 {
-    return (struct target){ .address = info->rpc_address, .key = info->key, .operator_token = token };
+    return (struct call_target){ .address = info->rpc_address, .key = info->key, .operator_token = token };
 }
 
 /* ---- adding ---- */
@@ -118,18 +118,19 @@ void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct k
 }
 
 /* Its key is known now, which the proof is for: of the token, or of the shared secret. */
-static void prepare_with_token(struct kap_members *m, const struct asked *a, struct kap_str key)
+static void prepare_with_token(struct kap_members *m, const struct pending_call *a, struct kap_str key)
 {
     unsigned char proof[KAP_JOIN_PROOF_BYTES];
-    const struct kap_str known = m->self.key.n ? key : KAP_STR("");
-    const struct kap_join join = { kap_str(m->cluster_id), m->self.key, known };
+    const struct kap_str proved_key = m->self.key.n ? key : KAP_STR("");
+    const struct kap_join_parties join = { kap_str(m->cluster_id), m->self.key, proved_key };
     kap_join_prove(kap_str(a->join_token), &join, proof);
-    const struct target to = { .address = kap_str(a->address),
-                               .key = known,
-                               .fingerprint = kap_str(a->fingerprint),
-                               .consent = a->join_token[0] ? kap_strn((const char *)proof, sizeof proof) : KAP_STR(""),
-                               .operator_token = a->operator_token };
-    members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
+    const struct call_target to = { .address = kap_str(a->address),
+                                    .key = proved_key,
+                                    .fingerprint = kap_str(a->fingerprint),
+                                    .proof = a->join_token[0] ? kap_strn((const char *)proof, sizeof proof)
+                                                              : KAP_STR(""),
+                                    .operator_token = a->operator_token };
+    members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
 }
 
 void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint,
@@ -137,28 +138,29 @@ void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_addres
 {
     struct kap_error err;
     if (members_check_address(m, rpc_address, &err) != KAP_OK) {
-        finish(m, token, err.status, "", &err);
+        finish_command(m, token, err.status, "", &err);
         return;
     }
     if (m->n >= KAP_MEMBERS_MAX) {
-        finish(m, token, kap_fail(&err, KAP_ELIMIT, "a cluster has at most %d members", KAP_MEMBERS_MAX), "", &err);
+        finish_command(m, token, kap_fail(&err, KAP_ELIMIT, "a cluster has at most %d members", KAP_MEMBERS_MAX), "",
+                       &err);
         return;
     }
     if (fingerprint.n && m->self.key.n == 0) {
-        finish(m, token,
-               kap_fail(&err, KAP_EINVAL,
-                        "there is no fingerprint to demand: this member has no key of its own "
-                        "([rpc] tls-ca or plain-text is set)"),
-               "", &err);
+        finish_command(m, token,
+                       kap_fail(&err, KAP_EINVAL,
+                                "there is no fingerprint to demand: this member has no key of its own "
+                                "([rpc] tls-ca or plain-text is set)"),
+                       "", &err);
         return;
     }
-    const struct target to = { .address = rpc_address, .fingerprint = fingerprint, .operator_token = token };
+    const struct call_target to = { .address = rpc_address, .fingerprint = fingerprint, .operator_token = token };
     if (join_token.n == 0 && members_join_secret(m).n == 0) {
-        members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
+        members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
         return;
     }
-    struct asked *a = members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__WHO, "");
-    a->what = ASKED_KEY;
+    struct pending_call *a = members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__WHO, "");
+    a->purpose = CALL_GET_KEY;
     a->join_token = kap_strndup(join_token.n ? join_token.p : "", join_token.n);
 }
 
@@ -170,7 +172,7 @@ bool members_is_adopting(const struct kap_members *m, const char *id)
     return false;
 }
 
-void members_adopting_end(struct kap_members *m, const char *id)
+void members_end_adopting(struct kap_members *m, const char *id)
 {
     for (size_t i = 0; i < m->n_adopting; i++)
         if (strcmp(m->adopting[i], id) == 0)
@@ -178,8 +180,8 @@ void members_adopting_end(struct kap_members *m, const char *id)
 }
 
 /* Is it who the operator, or the list, says it is? */
-static enum kap_status check_answerer(const struct kap_members *m, const struct asked *a,
-                                      const struct kap_member_info *info, struct kap_str key, struct kap_error *err)
+static enum kap_status check_responder(const struct kap_members *m, const struct pending_call *a,
+                                       const struct kap_member_info *info, struct kap_str key, struct kap_error *err)
 {
     char shown[KAP_FINGERPRINT_BYTES], wanted[KAP_FINGERPRINT_BYTES];
     const struct kap_member_info *known = kap_members_find(m, kap_str(info->id));
@@ -189,7 +191,7 @@ static enum kap_status check_answerer(const struct kap_members *m, const struct 
     if (a->fingerprint[0] && !kap_key_has_fingerprint(key, kap_str(a->fingerprint)))
         return kap_fail(err, KAP_ESTATE, "refused: the key at %s has the fingerprint %s, not %s", a->address, shown,
                         a->fingerprint);
-    if (known && !members_key_fits(m, known, key))
+    if (known && !members_key_matches(m, known, key))
         return kap_fail(err, KAP_ESTATE,
                         "refused: member %s is known here under the key %s, and %s answers with %s; if its key was "
                         "made anew, remove the member first",
@@ -198,76 +200,79 @@ static enum kap_status check_answerer(const struct kap_members *m, const struct 
 }
 
 /* Lists the member with the key that answered, then informs it. The address that the operator gave does reach it. */
-static void list_and_adopt(struct kap_members *m, const struct asked *a, const struct kap_member_info *info)
+static void list_and_adopt(struct kap_members *m, const struct pending_call *a, const struct kap_member_info *info)
 {
     const struct kap_member_info *known = kap_members_find(m, kap_str(info->id));
-    if (m->keyring && kap_keyring_blob(m->catalog).n == 0)
+    if (m->manages_keyring && kap_keyring_blob(m->catalog).n == 0)
         kap_keyring_rotate(m->catalog, true, m->random);
     if (!known)
-        members_put(m, info, members_next_stamp(m));
-    else if (!members_info_same(known, info))
-        members_put(m, info, members_added(m, kap_str(info->id)));
-    members_join_added(m);
+        members_put(m, info, members_next_added_seq(m));
+    else if (!members_info_equal(known, info))
+        members_put(m, info, members_get_added_seq(m, kap_str(info->id)));
+    members_join_note_added(m);
     if (!members_is_adopting(m, info->id) && m->n_adopting < KAP_MEMBERS_MAX)
         memcpy(m->adopting[m->n_adopting++], info->id, sizeof info->id);
-    const struct target to = { .address = kap_str(a->address), .key = info->key, .operator_token = a->operator_token };
-    members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
+    const struct call_target to = { .address = kap_str(a->address),
+                                    .key = info->key,
+                                    .operator_token = a->operator_token };
+    members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
 }
 
-static void added_found(struct kap_members *m, struct reach *r, const char *address)
+static void on_new_member_found(struct kap_members *m, struct address_search *r, const char *address)
 {
-    members_use_address(&r->info, kap_str(address ? address : r->asked->address));
-    list_and_adopt(m, r->asked, &r->info);
+    members_use_address(&r->info, kap_str(address ? address : r->prepare_call->address));
+    list_and_adopt(m, r->prepare_call, &r->info);
 }
 
 /* The other side has reported the address at which it reached us. */
-static void take_reached(struct kap_members *m, struct kap_str address)
+static void update_own_address(struct kap_members *m, struct kap_str address)
 {
     struct kap_member_info self;
     if (address.n == 0)
         return;
     members_info_copy(&self, &m->self);
     members_use_address(&self, address);
-    if (!members_info_same(&self, &m->self))
-        members_put(m, &self, KAP_MAX(members_added(m, kap_str(self.id)), (uint64_t)1));
+    if (!members_info_equal(&self, &m->self))
+        members_put(m, &self, KAP_MAX(members_get_added_seq(m, kap_str(self.id)), (uint64_t)1));
     members_info_done(&self);
 }
 
 /* It may be added. Takes `a`. */
-static void prepared(struct kap_members *m, struct asked *a, const struct kap_member_info *info, struct kap_str key)
+static void on_prepared(struct kap_members *m, struct pending_call *a, const struct kap_member_info *info,
+                        struct kap_str key)
 {
     struct kap_error err;
-    const enum kap_status status = check_answerer(m, a, info, key, &err);
+    const enum kap_status status = check_responder(m, a, info, key, &err);
     if (status != KAP_OK) {
-        finish(m, a->operator_token, status, "", &err);
-        members_asked_free(a);
+        finish_command(m, a->operator_token, status, "", &err);
+        members_pending_call_free(a);
         return;
     }
     struct kap_member_info whom = *info;
     whom.key = m->self.key.n ? key : KAP_STR("");
-    struct reach *r = members_reach_new(m, &whom, added_found);
-    r->asked = a;
+    struct address_search *r = members_search_new(m, &whom, on_new_member_found);
+    r->prepare_call = a;
     if (!kap_str_is(info->rpc_address, a->address))
-        members_reach_try(r, info->rpc_address, KAP_STR(""));
-    members_reach_start(m, r);
+        members_search_add(r, info->rpc_address, KAP_STR(""));
+    members_search_start(m, r);
 }
 
-void kap_members_moved(struct kap_members *m, struct kap_str ip)
+void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_addf(&b, KAP_HOST_FORMAT ":%.*s", KAP_HOST_ARG(ip),
                  KAP_STR_ARG(kap_address_split(m->self.rpc_address).port));
     if (!(m->self.fixed & KAP_FIXED_RPC))
-        take_reached(m, kap_buf_str(&b));
+        update_own_address(m, kap_buf_str(&b));
 }
 
 /* ---- removing ---- */
 
 void members_drop(struct kap_members *m, const char *id)
 {
-    members_adopting_end(m, id);
+    members_end_adopting(m, id);
     (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, kap_str(id), 0, NULL);
-    if (m->keyring)
+    if (m->manages_keyring)
         kap_keyring_rotate(m->catalog, m->n == 1, m->random);
 }
 
@@ -276,8 +281,8 @@ static void remove_listed(struct kap_members *m, const struct kap_member_info *l
     struct kap_member_info info;
     members_info_copy(&info, listed);
     members_drop(m, info.id);
-    const struct target to = target_of(&info, token);
-    members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, info.id);
+    const struct call_target to = make_target(&info, token);
+    members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, info.id);
     members_info_done(&info);
 }
 
@@ -286,20 +291,21 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
     struct kap_error err;
     const struct kap_member_info *info = kap_members_find(m, id);
     if (!info) {
-        finish(m, token,
-               kap_fail(&err, KAP_ENOTFOUND, "no member has the ID '%.*s'; 'member list' shows the members",
-                        KAP_STR_ARG(id)),
-               "", &err);
+        finish_command(m, token,
+                       kap_fail(&err, KAP_ENOTFOUND, "no member has the ID '%.*s'; 'member list' shows the members",
+                                KAP_STR_ARG(id)),
+                       "", &err);
         return;
     }
     if (m->n == 1) {
-        finish(m, token, kap_fail(&err, KAP_ESTATE, "this member is alone; there is no cluster to remove it from"), "",
-               &err);
+        finish_command(m, token,
+                       kap_fail(&err, KAP_ESTATE, "this member is alone; there is no cluster to remove it from"), "",
+                       &err);
         return;
     }
     if (info == &m->list[0].info) { /* the others must know: one of them does it */
-        const struct target to = target_of(&m->list[1].info, token);
-        members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVE, m->self.id);
+        const struct call_target to = make_target(&m->list[1].info, token);
+        members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVE, m->self.id);
         return;
     }
     remove_listed(m, info, token);
@@ -320,147 +326,150 @@ static void become_alone(struct kap_members *m, struct kap_str by)
     m->n_adopting = 0;
     members_put(m, &m->self, 1);
     members_load(m);
-    members_join_removed(m);
+    members_join_note_removed(m);
     m->io.removed(m->io.ctx, kap_str(remover));
     m->io.list_changed(m->io.ctx);
 }
 
 /* ---- answers ---- */
 
-static enum kap_status answer_status(const Kap__Rpc__MemberAnswer *ans, const struct asked *a, struct kap_error *err)
+static enum kap_status read_response_status(const Kap__Rpc__MemberAnswer *response, const struct pending_call *a,
+                                            struct kap_error *err)
 {
-    if (ans->status == KAP_OK)
+    if (response->status == KAP_OK)
         return KAP_OK;
-    const enum kap_status status = ans->status <= KAP_EINTERNAL ? (enum kap_status)ans->status : KAP_EINTERNAL;
-    if (ans->text.len == 0 || ans->text.data[0] == '\0')
+    const enum kap_status status = response->status <= KAP_EINTERNAL ? (enum kap_status)response->status
+                                                                     : KAP_EINTERNAL;
+    if (response->text.len == 0 || response->text.data[0] == '\0')
         return kap_fail(err, status, "%s refused and did not say why", a->address);
-    return kap_fail(err, status, "%.*s", (int)ans->text.len, (const char *)ans->text.data);
+    return kap_fail(err, status, "%.*s", (int)response->text.len, (const char *)response->text.data);
 }
 
 /* It refuses to join us because it has added us meanwhile: two operators at once. */
-static bool has_added_us(const struct kap_members *m, const struct asked *a, enum kap_status status, const char *id)
+static bool has_added_us(const struct kap_members *m, const struct pending_call *a, enum kap_status status,
+                         const char *id)
 {
     return status == KAP_ESTATE && strcmp(a->cluster_id, m->cluster_id) != 0 && kap_members_find(m, kap_str(id));
 }
 
 /* It joined another cluster after it had agreed to join this one. */
-static void drop_refusing(struct kap_members *m, const struct asked *a, const struct kap_error *err)
+static void drop_refusing(struct kap_members *m, const struct pending_call *a, const struct kap_error *err)
 {
-    members_notice(m, kap_str(a->member), "the member at %s is removed from the list, because it refused to join: %s",
-                   a->address, err->msg);
-    members_adopting_end(m, a->member);
+    members_warn(m, kap_str(a->member), "the member at %s is removed from the list, because it refused to join: %s",
+                 a->address, err->msg);
+    members_end_adopting(m, a->member);
     (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, kap_str(a->member), 0, NULL);
 }
 
 /* Takes `a`. */
-static void answered(struct kap_members *m, struct asked *a, enum kap_status status, struct kap_str key,
-                     const struct kap_member_info *info, const struct kap_error *err)
+static void dispatch_response(struct kap_members *m, struct pending_call *a, enum kap_status status, struct kap_str key,
+                              const struct kap_member_info *info, const struct kap_error *err)
 {
-    const char *id = a->what == ASKED_PREPARE && info ? info->id : a->member;
-    if ((a->what == ASKED_PREPARE || a->what == ASKED_ADOPT) && has_added_us(m, a, status, id)) {
-        finish(m, a->operator_token, KAP_OK, id, NULL);
-        members_asked_free(a);
+    const char *id = a->purpose == CALL_PREPARE && info ? info->id : a->member;
+    if ((a->purpose == CALL_PREPARE || a->purpose == CALL_ADOPT) && has_added_us(m, a, status, id)) {
+        finish_command(m, a->operator_token, KAP_OK, id, NULL);
+        members_pending_call_free(a);
         return;
     }
-    switch (a->what) {
-    case ASKED_PREPARE:
+    switch (a->purpose) {
+    case CALL_PREPARE:
         if (status == KAP_OK && info) {
-            prepared(m, a, info, key);
+            on_prepared(m, a, info, key);
             return;
         }
-        finish(m, a->operator_token, status, "", err);
+        finish_command(m, a->operator_token, status, "", err);
         break;
-    case ASKED_ADOPT:
+    case CALL_ADOPT:
         if (status == KAP_OK)
-            members_adopting_end(m, a->member);
+            members_end_adopting(m, a->member);
         else if (status == KAP_ESTATE)
             drop_refusing(m, a, err);
-        finish(m, a->operator_token, status, a->member, err);
+        finish_command(m, a->operator_token, status, a->member, err);
         break;
-    case ASKED_REMOVED:
+    case CALL_REMOVED:
         /* Whether it heard or not, it is removed; it learns of it when it comes back. */
-        finish(m, a->operator_token, KAP_OK, a->member, err);
+        finish_command(m, a->operator_token, KAP_OK, a->member, err);
         break;
-    case ASKED_REMOVE: finish(m, a->operator_token, status, a->member, err); break;
-    case ASKED_KEY:
+    case CALL_REMOVE: finish_command(m, a->operator_token, status, a->member, err); break;
+    case CALL_GET_KEY:
         if (status == KAP_OK)
             prepare_with_token(m, a, key);
         else
-            finish(m, a->operator_token, status, "", err);
+            finish_command(m, a->operator_token, status, "", err);
         break;
-    case ASKED_WHO: members_reach_heard(m, a, info, key, err); break;
-    case ASKED_PLACE: break;
-    case ASKED_JOIN: members_join_answered(m, a, status, err); break;
+    case CALL_SEARCH: members_search_on_response(m, a, info, key, err); break;
+    case CALL_QUERY_SEED: break;
+    case CALL_JOIN: members_join_on_response(m, a, status, err); break;
     }
-    members_asked_free(a);
+    members_pending_call_free(a);
 }
 
 /* There was no answer. */
-static enum kap_status explain(const struct kap_members *m, const struct asked *a, enum kap_status status,
-                               struct kap_error *err)
+static enum kap_status explain_no_response(const struct kap_members *m, const struct pending_call *a,
+                                           enum kap_status status, struct kap_error *err)
 {
     const struct kap_error why = *err;
-    if (a->what == ASKED_ADOPT)
+    if (a->purpose == CALL_ADOPT)
         return kap_fail(err, status,
                         "the member at %s is listed but did not answer in time (%s); it joins as soon as "
                         "it can be reached",
                         a->address, why.msg);
-    if (a->what == ASKED_PREPARE || a->what == ASKED_KEY)
-        return members_explain(m, a->address, status, err);
+    if (a->purpose == CALL_PREPARE || a->purpose == CALL_GET_KEY)
+        return members_explain_no_response(m, a->address, status, err);
     return status;
 }
 
-void kap_members_answer(struct kap_members *m, uint64_t token, enum kap_status status, struct kap_str key,
-                        struct kap_str bytes, const struct kap_error *err)
+void kap_members_handle_response(struct kap_members *m, uint64_t token, enum kap_status status, struct kap_str key,
+                                 struct kap_str bytes, const struct kap_error *err)
 {
-    struct asked **at = &m->asked;
+    struct pending_call **at = &m->calls;
     while (*at && (*at)->token != token)
         at = &(*at)->next;
-    struct asked *a = *at;
+    struct pending_call *a = *at;
     if (!a)
         return;
     *at = a->next;
     struct kap_error local = { .status = status };
     struct kap_member_info info;
     bool has_info = false;
-    Kap__Rpc__MemberAnswer *ans = NULL;
+    Kap__Rpc__MemberAnswer *response = NULL;
     if (status == KAP_OK) {
-        ans = kap__rpc__member_answer__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
-        status = ans ? answer_status(ans, a, &local)
-                     : kap_fail(&local, KAP_EIO, "%s did not answer as a member does", a->address);
-        has_info = ans && members_info_read(ans->member, &info);
-        if (status == KAP_OK && a->what == ASKED_PREPARE && !has_info)
+        response = kap__rpc__member_answer__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
+        status = response ? read_response_status(response, a, &local)
+                          : kap_fail(&local, KAP_EIO, "%s did not answer as a member does", a->address);
+        has_info = response && members_info_decode(response->member, &info);
+        if (status == KAP_OK && a->purpose == CALL_PREPARE && !has_info)
             status = kap_fail(&local, KAP_EIO, "%s did not say who it is", a->address);
-        if (status == KAP_OK && a->what == ASKED_PREPARE)
-            take_reached(m, kap_pb_str(ans->reached));
+        if (status == KAP_OK && a->purpose == CALL_PREPARE)
+            update_own_address(m, kap_pb_str(response->reached));
     } else {
         kap_fail(&local, status, "%s", err ? err->msg : "no response");
-        explain(m, a, status, &local);
+        explain_no_response(m, a, status, &local);
     }
-    if (a->what == ASKED_PLACE)
-        members_join_heard(m, a, has_info ? ans : NULL, key, &local);
-    answered(m, a, status, key, has_info ? &info : NULL, status == KAP_OK ? NULL : &local);
-    if (ans)
-        kap__rpc__member_answer__free_unpacked(ans, NULL);
+    if (a->purpose == CALL_QUERY_SEED)
+        members_join_on_seed_response(m, a, has_info ? response : NULL, key, &local);
+    dispatch_response(m, a, status, key, has_info ? &info : NULL, status == KAP_OK ? NULL : &local);
+    if (response)
+        kap__rpc__member_answer__free_unpacked(response, NULL);
 }
 
 /* ---- requests ---- */
 
 /* `reached`: where the caller answered; "" when that was not asked. */
 static void reply_with(struct kap_members *m, uint64_t call, enum kap_status status, const struct kap_error *err,
-                       const char *reached, Kap__Rpc__Standing *standing)
+                       const char *reached, Kap__Rpc__Standing *description)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    Kap__Rpc__MemberAnswer ans = KAP__RPC__MEMBER_ANSWER__INIT;
-    Kap__Rpc__MemberInfo self = members_info_message(&m->self, 0);
-    ans.status = (uint32_t)status;
+    Kap__Rpc__MemberAnswer response = KAP__RPC__MEMBER_ANSWER__INIT;
+    Kap__Rpc__MemberInfo self = members_info_encode(&m->self, 0);
+    response.status = (uint32_t)status;
     if (status != KAP_OK)
-        ans.text = kap_pb(kap_str(err->msg));
-    ans.member = &self;
-    ans.process = m->renews ? 0 : m->process;
-    ans.reached = kap_pb(kap_str(reached));
-    ans.standing = standing;
-    kap_rpc_pack(&b, &ans.base);
+        response.text = kap_pb(kap_str(err->msg));
+    response.member = &self;
+    response.process = m->is_renewing_identity ? 0 : m->process;
+    response.reached = kap_pb(kap_str(reached));
+    response.standing = description;
+    kap_rpc_pack(&b, &response.base);
     m->io.reply(m->io.ctx, call, kap_buf_str(&b));
 }
 
@@ -469,11 +478,11 @@ void members_reply(struct kap_members *m, uint64_t call, enum kap_status status,
     reply_with(m, call, status, err, "", NULL);
 }
 
-static void say_who(struct kap_members *m, struct kap_str caller, uint64_t call)
+static void handle_who(struct kap_members *m, struct kap_str caller, uint64_t call)
 {
-    Kap__Rpc__Standing standing;
-    members_join_standing(m, caller, &standing);
-    reply_with(m, call, KAP_OK, NULL, "", &standing);
+    Kap__Rpc__Standing description;
+    members_join_describe_self(m, caller, &description);
+    reply_with(m, call, KAP_OK, NULL, "", &description);
 }
 
 static bool is_our_cluster(const struct kap_members *m, const Kap__Rpc__MemberCall *call)
@@ -482,18 +491,19 @@ static bool is_our_cluster(const struct kap_members *m, const Kap__Rpc__MemberCa
 }
 
 /* We are adding the caller, which adds us: two operators at once, or one on both sides. */
-static bool is_mutual(const struct kap_members *m, struct kap_str from, struct kap_str key)
+static bool is_mutual_add(const struct kap_members *m, struct kap_str from, struct kap_str key)
 {
-    return m->n == 2 && is_vouched_for(m, from, key) && !members_has_joined(m, from);
+    return m->n == 2 && is_authentic_member(m, from, key) && !members_has_joined(m, from);
 }
 
-static enum kap_status check_consent(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                                     struct kap_str key, struct kap_error *err)
+static enum kap_status check_permission(const struct kap_members *m, const Kap__Rpc__MemberCall *call,
+                                        struct kap_str from, struct kap_str key, struct kap_error *err)
 {
-    const struct kap_join join = { kap_pb_str(call->cluster_id), m->self.key.n ? key : KAP_STR(""), m->self.key };
+    const struct kap_join_parties join = { kap_pb_str(call->cluster_id), m->self.key.n ? key : KAP_STR(""),
+                                           m->self.key };
     const bool has_secret = members_join_secret(m).n > 0;
-    if (members_join_consents(m, from, &join, kap_pb_str(call->consent)) ||
-        (m->io.consents ? m->io.consents(m->io.ctx, &join, kap_pb_str(call->consent)) : !has_secret))
+    if (members_join_permits_add(m, from, &join, kap_pb_str(call->consent)) ||
+        (m->io.permits_add ? m->io.permits_add(m->io.ctx, &join, kap_pb_str(call->consent)) : !has_secret))
         return KAP_OK;
     if (has_secret)
         return kap_fail(err, KAP_ESTATE,
@@ -508,14 +518,14 @@ static enum kap_status check_consent(const struct kap_members *m, const Kap__Rpc
         m->self.id, KAP_STR_ARG(m->self.rpc_address), KAP_STR_ARG(m->self.rpc_address));
 }
 
-static enum kap_status may_be_added(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                                    struct kap_str key, struct kap_error *err)
+static enum kap_status check_add(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                                 struct kap_str key, struct kap_error *err)
 {
     if (!kap_uuid_valid(kap_pb_str(call->cluster_id)))
         return kap_fail(err, KAP_EINVAL, "the cluster ID is not a UUID");
     if (m->n == 1) /* whatever cluster ID the caller claims */
-        return check_consent(m, call, from, key, err);
-    if (is_our_cluster(m, call) || is_mutual(m, from, key))
+        return check_permission(m, call, from, key, err);
+    if (is_our_cluster(m, call) || is_mutual_add(m, from, key))
         return KAP_OK;
     return kap_fail(
         err, KAP_ESTATE,
@@ -526,7 +536,7 @@ static enum kap_status may_be_added(const struct kap_members *m, const Kap__Rpc_
         KAP_STR_ARG(call->caller ? kap_pb_str(call->caller->rpc_address) : KAP_STR("ADDRESS")), m->self.id);
 }
 
-static void caller_found(struct kap_members *m, struct reach *r, const char *address)
+static void on_caller_found(struct kap_members *m, struct address_search *r, const char *address)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_error err;
@@ -535,7 +545,7 @@ static void caller_found(struct kap_members *m, struct reach *r, const char *add
         return;
     }
     for (size_t i = 0; i < r->n; i++)
-        kap_buf_addf(&b, "%s%s (%s)", i ? ", " : "", r->tries[i].address, r->tries[i].why);
+        kap_buf_addf(&b, "%s%s (%s)", i ? ", " : "", r->candidates[i].address, r->candidates[i].why);
     members_reply(
         m, r->call,
         kap_fail(
@@ -551,38 +561,38 @@ static void find_caller(struct kap_members *m, const Kap__Rpc__MemberCall *call,
                         struct kap_str key, uint64_t call_id)
 {
     struct kap_member_info caller;
-    const bool known = m->n == 1 || is_vouched_for(m, from, key);
-    if (!members_info_read(call->caller, &caller) || !kap_str_is(from, caller.id) || !known ||
+    const bool known = m->n == 1 || is_authentic_member(m, from, key);
+    if (!members_info_decode(call->caller, &caller) || !kap_str_is(from, caller.id) || !known ||
         kap_str_is(from, m->self.id)) {
         members_reply(m, call_id, KAP_OK, NULL);
         return;
     }
     struct kap_error err;
-    size_t busy = 0;
-    for (const struct reach *r = m->reaches; r; r = r->next)
-        busy++;
-    if (busy >= CALLERS_MAX) { /* strangers do not have us call whom they like, as often as they like */
+    size_t nsearches = 0;
+    for (const struct address_search *r = m->searches; r; r = r->next)
+        nsearches++;
+    if (nsearches >= CALLERS_MAX) { /* strangers do not have us call whom they like, as often as they like */
         members_reply(m, call_id, kap_fail(&err, KAP_ELIMIT, "too many ask to add member %s", m->self.id), &err);
         return;
     }
     const struct kap_str port = kap_address_split(caller.rpc_address).port;
     caller.key = key;
-    struct reach *r = members_reach_new(m, &caller, caller_found);
+    struct address_search *r = members_search_new(m, &caller, on_caller_found);
     r->call = call_id;
-    members_reach_try(r, caller.rpc_address, KAP_STR(""));
-    members_reach_try(r, members_join_address(m, from), KAP_STR(""));
+    members_search_add(r, caller.rpc_address, KAP_STR(""));
+    members_search_add(r, members_join_find_address(m, from), KAP_STR(""));
     if (!(caller.fixed & KAP_FIXED_RPC))
-        members_reach_try(r, caller.machine, port);
-    if (m->io.caller)
-        members_reach_try(r, m->io.caller(m->io.ctx, call_id), port);
-    members_reach_start(m, r);
+        members_search_add(r, caller.machine, port);
+    if (m->io.get_caller_ip)
+        members_search_add(r, m->io.get_caller_ip(m->io.ctx, call_id), port);
+    members_search_start(m, r);
 }
 
 static void seed_members(struct kap_members *m, const Kap__Rpc__MemberCall *call)
 {
     for (size_t i = 0; i < call->n_members; i++) {
         struct kap_member_info info;
-        if (!members_info_read(call->members[i], &info))
+        if (!members_info_decode(call->members[i], &info))
             continue;
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         kap_rpc_pack(&b, &call->members[i]->base);
@@ -591,64 +601,64 @@ static void seed_members(struct kap_members *m, const Kap__Rpc__MemberCall *call
 }
 
 /* The adder lists itself under the key that it called with; it vouches for the others. */
-static bool lists_itself(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                         struct kap_str key)
+static bool is_caller_listed(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                             struct kap_str key)
 {
     for (size_t i = 0; i < call->n_members; i++) {
         struct kap_member_info info;
-        if (members_info_read(call->members[i], &info) && kap_str_is(from, info.id))
-            return members_key_fits(m, &info, key);
+        if (members_info_decode(call->members[i], &info) && kap_str_is(from, info.id))
+            return members_key_matches(m, &info, key);
     }
     return false;
 }
 
-static enum kap_status adopt(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                             struct kap_str key, struct kap_error *err)
+static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                                    struct kap_str key, struct kap_error *err)
 {
     char shown[KAP_FINGERPRINT_BYTES];
-    KAP_TRY(may_be_added(m, call, from, key, err));
+    KAP_TRY(check_add(m, call, from, key, err));
     if (is_our_cluster(m, call) && m->n > 1)
         return KAP_OK; /* a repetition */
-    if (is_mutual(m, from, key) && strcmp(m->self.id, m->list[1].info.id) < 0)
+    if (is_mutual_add(m, from, key) && strcmp(m->self.id, m->list[1].info.id) < 0)
         return KAP_OK; /* one of the two must go first: we inform the other side */
-    if (!lists_itself(m, call, from, key))
+    if (!is_caller_listed(m, call, from, key))
         return kap_fail(err, KAP_EINVAL, "the adder does not list itself under the key that it called with");
     memcpy(m->cluster_id, call->cluster_id.data, KAP_UUID_LEN);
     m->io.set_cluster_id(m->io.ctx, kap_str(m->cluster_id));
     m->n_adopting = 0;
-    members_join_added(m);
+    members_join_note_added(m);
     kap_catalog_rebase(m->catalog, kap_str(m->cluster_id));
-    if (members_join_asks(m))
+    if (members_join_is_requesting(m))
         kap_catalog_prefer_own(m->catalog);
     seed_members(m, call);
     if (call->keyring.len)
         kap_catalog_seed(m->catalog, KAP_CATALOG_KEYRING, KAP_STR(KAP_KEYRING_ID), kap_pb_str(call->keyring));
     members_load(m);
     members_put(m, &m->self, m->list[0].added); /* we have joined: no other member needs to inform us */
-    members_notice(m, from,
-                   "this member was added to a cluster; the key of the member that added it has the fingerprint %s",
-                   key.n ? kap_key_fingerprint(key, shown) : "(none)");
+    members_warn(m, from,
+                 "this member was added to a cluster; the key of the member that added it has the fingerprint %s",
+                 key.n ? kap_key_fingerprint(key, shown) : "(none)");
     m->io.list_changed(m->io.ctx);
     return KAP_OK;
 }
 
-static enum kap_status removed(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                               struct kap_str key, struct kap_error *err)
+static enum kap_status handle_removed(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                                      struct kap_str key, struct kap_error *err)
 {
     if (!is_our_cluster(m, call) || !kap_str_is(kap_pb_str(call->member_id), m->self.id))
         return KAP_OK; /* it is so already */
-    if (m->n > 1 && !is_vouched_for(m, from, key))
+    if (m->n > 1 && !is_authentic_member(m, from, key))
         return kap_fail(err, KAP_ESTATE, "only a member of the cluster can remove a member");
     if (m->n > 1)
         become_alone(m, from);
     return KAP_OK;
 }
 
-static enum kap_status remove_for(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                                  struct kap_str key, struct kap_error *err)
+static enum kap_status handle_remove(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                                     struct kap_str key, struct kap_error *err)
 {
     const struct kap_member_info *info = kap_members_find(m, kap_pb_str(call->member_id));
-    if (!is_vouched_for(m, from, key))
+    if (!is_authentic_member(m, from, key))
         return kap_fail(err, KAP_ESTATE, "only a member of the cluster can remove a member");
     if (!is_our_cluster(m, call) || !info || info == &m->list[0].info)
         return kap_fail(err, KAP_ENOTFOUND, "no such member is listed at %s", m->self.id);
@@ -661,12 +671,13 @@ static enum kap_status check_identity(struct kap_members *m, const Kap__Rpc__Mem
                                       struct kap_str key, struct kap_error *err)
 {
     if (call->kind == KAP__RPC__MEMBER_CALL__KIND__PREPARE && call->caller && members_is_copy(m, from, call->process) &&
-        members_key_fits(m, &m->self, key))
+        members_key_matches(m, &m->self, key))
         members_yield_identity(m, kap_pb_str(call->caller->rpc_address));
     /* The adoption may be meant for another copy, which KAP_ESTATE would take off the list. It is repeated at the next hello. */
-    if (call->kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT && (m->renews || (!m->was_prepared && members_may_be_copy(m))))
+    if (call->kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT &&
+        (m->is_renewing_identity || (!m->was_prepared && members_may_be_copy(m))))
         return kap_fail(err, KAP_ETIMEOUT, "%.*s is starting", KAP_STR_ARG(m->self.rpc_address));
-    if (!m->renews)
+    if (!m->is_renewing_identity)
         return KAP_OK;
     return kap_fail(err, KAP_ESTATE,
                     "the data folder of %.*s is a copy of another server's, so it takes a new identity now: add it "
@@ -674,8 +685,8 @@ static enum kap_status check_identity(struct kap_members *m, const Kap__Rpc__Mem
                     KAP_STR_ARG(m->self.rpc_address));
 }
 
-void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call_id,
-                         struct kap_str bytes)
+void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call_id,
+                             struct kap_str bytes)
 {
     struct kap_error err;
     Kap__Rpc__MemberCall *call = kap__rpc__member_call__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
@@ -691,7 +702,7 @@ void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_
     }
     switch (call->kind) {
     case KAP__RPC__MEMBER_CALL__KIND__PREPARE:
-        status = may_be_added(m, call, from, key, &err);
+        status = check_add(m, call, from, key, &err);
         if (status == KAP_OK) {
             m->was_prepared = true;
             find_caller(m, call, from, key, call_id);
@@ -700,16 +711,16 @@ void kap_members_request(struct kap_members *m, struct kap_str from, struct kap_
         }
         break;
     case KAP__RPC__MEMBER_CALL__KIND__WHO:
-        say_who(m, from, call_id);
+        handle_who(m, from, call_id);
         kap__rpc__member_call__free_unpacked(call, NULL);
         return;
     case KAP__RPC__MEMBER_CALL__KIND__JOIN:
-        members_join_requested(m, call, from, key, call_id);
+        members_join_on_request(m, call, from, key, call_id);
         kap__rpc__member_call__free_unpacked(call, NULL);
         return;
-    case KAP__RPC__MEMBER_CALL__KIND__ADOPT: status = adopt(m, call, from, key, &err); break;
-    case KAP__RPC__MEMBER_CALL__KIND__REMOVED: status = removed(m, call, from, key, &err); break;
-    case KAP__RPC__MEMBER_CALL__KIND__REMOVE: status = remove_for(m, call, from, key, &err); break;
+    case KAP__RPC__MEMBER_CALL__KIND__ADOPT: status = handle_adopt(m, call, from, key, &err); break;
+    case KAP__RPC__MEMBER_CALL__KIND__REMOVED: status = handle_removed(m, call, from, key, &err); break;
+    case KAP__RPC__MEMBER_CALL__KIND__REMOVE: status = handle_remove(m, call, from, key, &err); break;
     default: status = kap_fail(&err, KAP_EINVAL, "unknown call %d; is that member newer?", (int)call->kind); break;
     }
     members_reply(m, call_id, status, &err);

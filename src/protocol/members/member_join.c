@@ -27,22 +27,22 @@
 
 #include <openssl/crypto.h>
 
-#define SLOW_ROUND_NS (10 * KAP_S) /* in a cluster */
-#define ASKED_NS (60 * KAP_S)      /* a server that was asked may add us in this time */
+#define SLOW_ROUND_NS (10 * KAP_S)    /* in a cluster */
+#define REQUEST_VALID_NS (60 * KAP_S) /* a server that was asked may add us in this time */
 /* A server that works alone already stops only after several refusals, as one may have a passing cause. */
-enum { REFUSALS = 3 };
+enum { REFUSALS_TO_EXCLUDE = 3 };
 
 /* ---- life ---- */
 
 struct join *members_join_new(const struct kap_members_join *config)
 {
     struct join *j = KAP_NEW(struct join);
-    j->places = KAP_ARRAY(struct place, config->n + 1);
+    j->seeds = KAP_ARRAY(struct join_seed, config->n + 1);
     j->n = KAP_MIN(config->n, (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < j->n; i++)
-        j->places[i].address = kap_strndup(config->addresses[i].p, config->addresses[i].n);
+        j->seeds[i].address = kap_strndup(config->addresses[i].p, config->addresses[i].n);
     if (config->secret.n)
-        kap_join_secret(config->secret, j->secret);
+        kap_join_derive_token(config->secret, j->secret);
     j->has_ca = config->has_ca;
     return j;
 }
@@ -56,10 +56,10 @@ void join_joiner_free(struct joiner *w)
 void members_join_free(struct join *j)
 {
     for (size_t i = 0; i < j->n; i++) {
-        kap_free(j->places[i].address);
-        kap_free(j->places[i].why);
-        kap_free(j->places[i].refusal);
-        kap_buf_done(&j->places[i].key);
+        kap_free(j->seeds[i].address);
+        kap_free(j->seeds[i].failure);
+        kap_free(j->seeds[i].refusal);
+        kap_buf_done(&j->seeds[i].key);
     }
     for (struct joiner *w = j->joiners, *next; w; w = next) {
         next = w->next;
@@ -67,7 +67,7 @@ void members_join_free(struct join *j)
     }
     OPENSSL_cleanse(j->secret, sizeof j->secret);
     kap_free(j->exclusion);
-    kap_free(j->places);
+    kap_free(j->seeds);
     kap_free(j);
 }
 
@@ -76,7 +76,7 @@ struct kap_str members_join_secret(const struct kap_members *m)
     return kap_str(m->join->secret);
 }
 
-void join_event(const struct kap_members *m, const char *member, const char *fmt, ...)
+void join_report_event(const struct kap_members *m, const char *member, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     va_list ap;
@@ -89,15 +89,15 @@ void join_event(const struct kap_members *m, const char *member, const char *fmt
 
 /* ---- exclusion ---- */
 
-const char *kap_members_exclusion(const struct kap_members *m)
+const char *kap_members_get_exclusion(const struct kap_members *m)
 {
     return m->n == 1 ? m->join->exclusion : NULL;
 }
 
-void members_join_removed(struct kap_members *m)
+void members_join_note_removed(struct kap_members *m)
 {
     struct join *j = m->join;
-    if (!join_names_others(m))
+    if (!join_has_other_seeds(m))
         return;
     j->was_removed = true;
     kap_free(j->exclusion);
@@ -106,7 +106,7 @@ void members_join_removed(struct kap_members *m)
                                 KAP_STR_ARG(m->self.rpc_address));
 }
 
-void members_join_added(struct kap_members *m)
+void members_join_note_added(struct kap_members *m)
 {
     m->join->was_removed = false;
     m->join->refusals = 0;
@@ -121,9 +121,9 @@ bool members_may_be_copy(const struct kap_members *m)
 void members_yield_identity(struct kap_members *m, struct kap_str address)
 {
     struct join *j = m->join;
-    if (m->n > 1 || j->was_removed || j->stopped)
+    if (m->n > 1 || j->was_removed || j->is_stopped)
         return;
-    j->stopped = m->renews = true;
+    j->is_stopped = m->is_renewing_identity = true;
     const bool restarts = m->io.renew_identity && m->io.renew_identity(m->io.ctx, address);
     kap_free(j->exclusion);
     j->exclusion = kap_asprintf("this server has the same ID as %.*s, as its data folder is a copy: %s",
@@ -132,23 +132,23 @@ void members_yield_identity(struct kap_members *m, struct kap_str address)
                                          : "it cannot store a new one; make the folder writable, and restart it");
 }
 
-static void note_refusal(struct kap_members *m, struct place *p, const char *why)
+static void note_refusal(struct kap_members *m, struct join_seed *p, const char *why)
 {
     struct join *j = m->join;
     join_set_text(&p->refusal, why);
-    if (!why || p->members < 2 || j->was_removed)
+    if (!why || p->nmembers < 2 || j->was_removed)
         return;
-    if (++j->refusals < REFUSALS && !j->exclusion && !kap_members_is_joining(m, j->now_ns))
+    if (++j->refusals < REFUSALS_TO_EXCLUDE && !j->exclusion && !kap_members_is_joining(m, j->now_ns))
         return;
     kap_free(j->exclusion);
     j->exclusion = kap_asprintf("this server cannot join the cluster of %s: %s", p->address, why);
 }
 
-static void note_answer(struct kap_members *m, bool of_cluster)
+static void note_cluster_response(struct kap_members *m, bool has_cluster_responded)
 {
     struct join *j = m->join;
-    j->silent_ns = of_cluster ? 0 : j->silent_ns ? j->silent_ns : j->now_ns;
-    if (of_cluster || j->was_removed || j->now_ns - j->silent_ns < JOIN_SETTLE_NS)
+    j->no_cluster_since_ns = has_cluster_responded ? 0 : j->no_cluster_since_ns ? j->no_cluster_since_ns : j->now_ns;
+    if (has_cluster_responded || j->was_removed || j->now_ns - j->no_cluster_since_ns < JOIN_SETTLE_NS)
         return;
     j->refusals = 0;
     join_set_text(&j->exclusion, NULL);
@@ -157,101 +157,102 @@ static void note_answer(struct kap_members *m, bool of_cluster)
 /* ---- asking to be added ---- */
 
 /* Nobody but an admin decides who becomes admin of this server. */
-bool join_may_ask(const struct kap_members *m)
+bool join_is_permitted(const struct kap_members *m)
 {
-    const struct kap_join nobody = { KAP_STR(""), KAP_STR(""), KAP_STR("") };
-    return m->join->secret[0] || m->join->has_ca || !m->io.consents || m->io.consents(m->io.ctx, &nobody, KAP_STR(""));
+    const struct kap_join_parties nobody = { KAP_STR(""), KAP_STR(""), KAP_STR("") };
+    return m->join->secret[0] || m->join->has_ca || !m->io.permits_add ||
+           m->io.permits_add(m->io.ctx, &nobody, KAP_STR(""));
 }
 
-static void ask(struct kap_members *m, struct place *p, const char *why)
+static void request_join(struct kap_members *m, struct join_seed *p, const char *why)
 {
     struct join *j = m->join;
-    const struct kap_outline_form form = join_outline_form(m);
+    const struct kap_outline_hasher hasher = join_get_hasher(m);
     const struct kap_str key = m->self.key.n ? kap_buf_str(&p->key) : KAP_STR("");
-    const struct kap_join join = { kap_str(m->cluster_id), key, m->self.key, .asks = true };
+    const struct kap_join_parties join = { kap_str(m->cluster_id), key, m->self.key, .is_join_request = true };
     unsigned char proof[KAP_JOIN_PROOF_BYTES];
-    KAP_AUTO_BUF struct kap_buf definitions = { 0 };
+    KAP_AUTO_BUF struct kap_buf outline = { 0 };
     struct kap_error err;
-    if (!join_may_ask(m)) {
+    if (!join_is_permitted(m)) {
         note_refusal(m, p, "this server has an admin, so it joins only with a [cluster] shared-secret");
         return;
     }
-    if (kap_outline_write(m->catalog, &form, &definitions, &err) != KAP_OK) {
+    if (kap_outline_write(m->catalog, &hasher, &outline, &err) != KAP_OK) {
         note_refusal(m, p, err.msg);
         return;
     }
     if (j->secret[0])
         kap_join_prove(kap_str(j->secret), &join, proof);
-    const struct target to = { .address = kap_str(p->address),
-                               .key = key,
-                               .consent = j->secret[0] ? kap_strn((const char *)proof, sizeof proof) : KAP_STR(""),
-                               .definitions = kap_buf_str(&definitions) };
-    join_event(m, p->id, "joining the cluster of %s, which is in [cluster] join: %s", p->address, why);
-    j->asks = true;
-    memcpy(j->asked, p->id, sizeof j->asked);
-    j->asked_until_ns = j->now_ns + ASKED_NS;
-    members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__JOIN, "")->at = (size_t)(p - j->places);
+    const struct call_target to = { .address = kap_str(p->address),
+                                    .key = key,
+                                    .proof = j->secret[0] ? kap_strn((const char *)proof, sizeof proof) : KAP_STR(""),
+                                    .outline = kap_buf_str(&outline) };
+    join_report_event(m, p->id, "joining the cluster of %s, which is in [cluster] join: %s", p->address, why);
+    j->is_requesting = true;
+    memcpy(j->requested_id, p->id, sizeof j->requested_id);
+    j->requested_until_ns = j->now_ns + REQUEST_VALID_NS;
+    members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__JOIN, "")->index = (size_t)(p - j->seeds);
 }
 
-bool members_join_asks(const struct kap_members *m)
+bool members_join_is_requesting(const struct kap_members *m)
 {
-    return m->join->asks;
+    return m->join->is_requesting;
 }
 
-void members_join_answered(struct kap_members *m, const struct asked *a, enum kap_status status,
-                           const struct kap_error *err)
+void members_join_on_response(struct kap_members *m, const struct pending_call *a, enum kap_status status,
+                              const struct kap_error *err)
 {
-    m->join->asks = false;
-    note_refusal(m, &m->join->places[a->at], status == KAP_OK || m->n > 1 ? NULL : err->msg);
+    m->join->is_requesting = false;
+    note_refusal(m, &m->join->seeds[a->index], status == KAP_OK || m->n > 1 ? NULL : err->msg);
 }
 
-static const char *why_leads(const struct place *a, const struct place *b)
+static const char *explain_preference(const struct join_seed *a, const struct join_seed *b)
 {
-    return a->members > 1              ? "it has several members"
-           : a->defines && !b->defines ? "it has definitions, and this server has none"
-                                       : "its ID is lower";
+    return a->nmembers > 1                             ? "it has several members"
+           : a->has_definitions && !b->has_definitions ? "it has definitions, and this server has none"
+                                                       : "its ID is lower";
 }
 
 /* Alone: whom do we join? */
-static void choose(struct kap_members *m)
+static void choose_server_to_join(struct kap_members *m)
 {
     struct join *j = m->join;
-    const struct place own = join_own_place(m);
-    struct place *best = NULL;
+    const struct join_seed own = join_make_own_seed(m);
+    struct join_seed *best = NULL;
     for (size_t i = 0; i < j->n; i++) {
-        struct place *p = &j->places[i];
-        if (!join_is_other(m, p) || p->is_old)
+        struct join_seed *p = &j->seeds[i];
+        if (!join_is_outsider(m, p) || p->is_old_release)
             continue;
-        if (p->removed_us) {
-            members_join_removed(m);
+        if (p->has_removed_us) {
+            members_join_note_removed(m);
             return;
         }
-        if (!best || join_leads(p, best))
+        if (!best || join_is_preferred(p, best))
             best = p;
     }
-    note_answer(m, best && best->members > 1);
-    if (best && join_leads(best, &own) && !j->asks)
-        ask(m, best, why_leads(best, &own));
+    note_cluster_response(m, best && best->nmembers > 1);
+    if (best && join_is_preferred(best, &own) && !j->is_requesting)
+        request_join(m, best, explain_preference(best, &own));
 }
 
-bool members_join_consents(const struct kap_members *m, struct kap_str from, const struct kap_join *join,
-                           struct kap_str proof)
+bool members_join_permits_add(const struct kap_members *m, struct kap_str from, const struct kap_join_parties *join,
+                              struct kap_str proof)
 {
     const struct join *j = m->join;
     if (j->secret[0])
         return kap_join_is_proved(kap_str(j->secret), join, proof);
-    return j->has_ca && j->now_ns < j->asked_until_ns && kap_str_is(from, j->asked);
+    return j->has_ca && j->now_ns < j->requested_until_ns && kap_str_is(from, j->requested_id);
 }
 
 /* ---- in a cluster ---- */
 
 /* Members whose data were lost while this one was away, and that are in a new cluster: this one joins them. */
-static void look_around(struct kap_members *m)
+static void drop_replaced_members(struct kap_members *m)
 {
     join_drop_predecessors(m);
     for (size_t i = 0; i < m->join->n; i++) {
-        const struct place *p = &m->join->places[i];
-        if (!join_is_other(m, p) || p->members < 2)
+        const struct join_seed *p = &m->join->seeds[i];
+        if (!join_is_outsider(m, p) || p->nmembers < 2)
             continue;
         for (size_t k = 1; k < m->n; k++) {
             const struct kap_member_info *old = &m->list[k].info;
@@ -264,11 +265,11 @@ static void look_around(struct kap_members *m)
 }
 
 /* Two servers must not refuse each other again and again: it differs each time. */
-static int64_t next_pause(struct kap_members *m)
+static int64_t choose_round_delay(struct kap_members *m)
 {
     const struct join *j = m->join;
     const bool is_new = j->now_ns - j->started_ns < KAP_MINUTE;
-    const bool is_undecided = j->refusals > 0 && (!j->exclusion || j->silent_ns);
+    const bool is_undecided = j->refusals > 0 && (!j->exclusion || j->no_cluster_since_ns);
     const int64_t pause_ns = m->n == 1 && (is_new || is_undecided) ? JOIN_ROUND_NS : SLOW_ROUND_NS;
     uint64_t random;
     if (m->random)
@@ -281,17 +282,17 @@ static int64_t next_pause(struct kap_members *m)
 void join_end_round(struct kap_members *m)
 {
     struct join *j = m->join;
-    if (j->again) {
+    if (j->must_repeat_round) {
         join_begin_round(m);
         return;
     }
     if (j->joiners)
         join_add_joiners(m);
     else if (m->n > 1)
-        look_around(m);
+        drop_replaced_members(m);
     else
-        choose(m);
-    j->round_at_ns = j->now_ns + next_pause(m);
+        choose_server_to_join(m);
+    j->round_at_ns = j->now_ns + choose_round_delay(m);
 }
 
 void kap_members_tick(struct kap_members *m, int64_t now_ns)
@@ -300,17 +301,17 @@ void kap_members_tick(struct kap_members *m, int64_t now_ns)
     if (!j->started_ns)
         j->started_ns = now_ns;
     j->now_ns = now_ns;
-    if (j->n && !j->stopped && !j->open && j->round_at_ns <= now_ns)
+    if (j->n && !j->is_stopped && !j->npending && j->round_at_ns <= now_ns)
         join_begin_round(m);
 }
 
 void kap_members_stop_joining(struct kap_members *m)
 {
-    m->join->stopped = true;
+    m->join->is_stopped = true;
 }
 
 int64_t kap_members_deadline(const struct kap_members *m)
 {
     const struct join *j = m->join;
-    return j->n == 0 || j->stopped || j->open ? INT64_MAX : j->round_at_ns;
+    return j->n == 0 || j->is_stopped || j->npending ? INT64_MAX : j->round_at_ns;
 }

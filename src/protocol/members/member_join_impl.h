@@ -11,18 +11,18 @@
 #define JOIN_SETTLE_NS (10 * KAP_S) /* for all to become one cluster */
 
 /* An address of `join`, and who answered there last. */
-struct place {
+struct join_seed {
     char *address;
-    char *why;     /* nobody answered */
-    char *refusal; /* of our request by that server, or of its request by this one; NULL: none */
-    bool is_known; /* somebody answered */
-    bool is_old;   /* a version without this protocol */
-    bool is_copy;  /* another process with the ID of this server */
-    bool defines, forms, removed_us;
-    uint32_t members;
+    char *failure;       /* nobody answered */
+    char *refusal;       /* of our request by that server, or of its request by this one; NULL: none */
+    bool has_responded;  /* somebody answered */
+    bool is_old_release; /* a version without this protocol */
+    bool is_copy;        /* another process with the ID of this server */
+    bool has_definitions, is_forming, has_removed_us;
+    uint32_t nmembers;
     kap_uuid id, cluster_id;
     struct kap_buf key;
-    int64_t apart_ns; /* since when it is not in our cluster; 0: it is, or nobody answers */
+    int64_t outside_since_ns; /* since when it is not in our cluster; 0: it is, or nobody answers */
 };
 
 /* A server that asks to be added. */
@@ -34,37 +34,37 @@ struct joiner {
 };
 
 struct join {
-    struct place *places;
+    struct join_seed *seeds;
     size_t n;
     char secret[KAP_JOIN_SECRET_LEN + 1]; /* a token, see join_token.h; "": there is none */
     bool has_ca;
     int64_t now_ns, started_ns, round_at_ns;
-    size_t open; /* addresses that have not answered in this round */
-    bool again;  /* this round began too early */
-    bool stopped;
-    bool asks;      /* a request of ours is not answered yet */
-    kap_uuid asked; /* whom we have asked last */
-    int64_t asked_until_ns;
-    char *exclusion;   /* see kap_members_exclusion() */
-    bool was_removed;  /* and has not been added since */
-    unsigned refusals; /* by a cluster, in a row */
-    int64_t silent_ns; /* since when no cluster answers; 0: one does */
+    size_t npending;        /* addresses that have not answered in this round */
+    bool must_repeat_round; /* this round began too early */
+    bool is_stopped;
+    bool is_requesting;    /* a request of ours is not answered yet */
+    kap_uuid requested_id; /* whom we have asked last */
+    int64_t requested_until_ns;
+    char *exclusion;             /* see kap_members_get_exclusion() */
+    bool was_removed;            /* and has not been added since */
+    unsigned refusals;           /* by a cluster, in a row */
+    int64_t no_cluster_since_ns; /* since when no cluster answers; 0: one does */
     uint64_t last_token;
     struct joiner *joiners;
 };
 
 /* --- member_seeds.c --- */
 
-struct kap_outline_form join_outline_form(const struct kap_members *m);
-bool join_names_others(const struct kap_members *m);
-bool join_is_own(const struct kap_members *m, const struct place *p);
+struct kap_outline_hasher join_get_hasher(const struct kap_members *m);
+bool join_has_other_seeds(const struct kap_members *m);
+bool join_is_self(const struct kap_members *m, const struct join_seed *p);
 /* Another server that is not in our cluster, and was not removed from it. */
-bool join_is_other(const struct kap_members *m, const struct place *p);
+bool join_is_outsider(const struct kap_members *m, const struct join_seed *p);
 bool join_is_gone(const struct kap_members *m, const struct kap_member_info *info);
 /* Do others join `a` and not `b`? All servers must come to the same result. */
-bool join_leads(const struct place *a, const struct place *b);
-struct place join_own_place(const struct kap_members *m);
-struct place *join_place_of(const struct kap_members *m, struct kap_str id); /* NULL: it answers at none */
+bool join_is_preferred(const struct join_seed *a, const struct join_seed *b);
+struct join_seed join_make_own_seed(const struct kap_members *m);
+struct join_seed *join_find_seed(const struct kap_members *m, struct kap_str id); /* NULL: it answers at none */
 void join_set_text(char **to, const char *text);
 /* Asks all addresses who is there; then join_end_round(). */
 void join_begin_round(struct kap_members *m);
@@ -73,8 +73,8 @@ void join_begin_round(struct kap_members *m);
 
 void join_end_round(struct kap_members *m);
 /* May this server ask others to add it, or add others, without a secret? Nobody but an admin decides who becomes admin. */
-bool join_may_ask(const struct kap_members *m);
-void join_event(const struct kap_members *m, const char *member, const char *fmt, ...)
+bool join_is_permitted(const struct kap_members *m);
+void join_report_event(const struct kap_members *m, const char *member, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* --- member_joiners.c --- */

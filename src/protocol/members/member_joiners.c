@@ -3,13 +3,13 @@
 
 #include "base/address.h"
 
-#define PATIENCE_NS (3 * KAP_S) /* for servers that do not answer yet, before a cluster is formed without them */
+#define FORM_WAIT_NS (3 * KAP_S) /* for servers that do not answer yet, before a cluster is formed without them */
 
 /* Takes `w`. */
 static void end_joiner(struct kap_members *m, struct joiner *w, enum kap_status status, const struct kap_error *err)
 {
     struct joiner **at = &m->join->joiners;
-    struct place *p = join_place_of(m, kap_str(w->info.id));
+    struct join_seed *p = join_find_seed(m, kap_str(w->info.id));
     while (*at != w)
         at = &(*at)->next;
     *at = w->next;
@@ -20,10 +20,11 @@ static void end_joiner(struct kap_members *m, struct joiner *w, enum kap_status 
 }
 
 /* Another member that is listed under this address; NULL: none. */
-static const struct kap_member_info *holder(const struct kap_members *m, struct kap_str address, const char *but)
+static const struct kap_member_info *find_member_by_address(const struct kap_members *m, struct kap_str address,
+                                                            const char *except_id)
 {
     for (size_t i = 1; i < m->n; i++)
-        if (strcmp(m->list[i].info.id, but) != 0 && kap_str_eq(m->list[i].info.rpc_address, address))
+        if (strcmp(m->list[i].info.id, except_id) != 0 && kap_str_eq(m->list[i].info.rpc_address, address))
             return &m->list[i].info;
     return NULL;
 }
@@ -32,8 +33,8 @@ void join_drop_replaced(struct kap_members *m, const struct kap_member_info *old
 {
     kap_uuid id;
     memcpy(id, old->id, sizeof id);
-    join_event(m, id, "this member is removed from the list: %s has its address %.*s now, and other data", by,
-               KAP_STR_ARG(old->rpc_address));
+    join_report_event(m, id, "this member is removed from the list: %s has its address %.*s now, and other data", by,
+                      KAP_STR_ARG(old->rpc_address));
     members_drop(m, id);
 }
 
@@ -41,16 +42,17 @@ void join_drop_replaced(struct kap_members *m, const struct kap_member_info *old
 void join_drop_predecessors(struct kap_members *m)
 {
     for (size_t i = 1; i < m->n; i++) {
-        const struct listed *old = &m->list[i];
-        const struct kap_member_info *now = holder(m, old->info.rpc_address, old->info.id);
-        if (!now || members_added(m, kap_str(now->id)) < old->added || !join_is_gone(m, &old->info))
+        const struct listed_member *old = &m->list[i];
+        const struct kap_member_info *successor = find_member_by_address(m, old->info.rpc_address, old->info.id);
+        if (!successor || members_get_added_seq(m, kap_str(successor->id)) < old->added || !join_is_gone(m, &old->info))
             continue;
-        join_drop_replaced(m, &old->info, now->id);
+        join_drop_replaced(m, &old->info, successor->id);
         i = 0; /* the list is another one */
     }
 }
 
-void members_join_finished(struct kap_members *m, uint64_t token, enum kap_status status, const struct kap_error *err)
+void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum kap_status status,
+                                  const struct kap_error *err)
 {
     struct joiner *w = m->join->joiners;
     while (w && w->token != token)
@@ -58,28 +60,28 @@ void members_join_finished(struct kap_members *m, uint64_t token, enum kap_statu
     if (!w)
         return;
     if (status == KAP_OK)
-        join_event(m, w->info.id, "%.*s asked to join, and was added to this cluster",
-                   KAP_STR_ARG(w->info.rpc_address));
+        join_report_event(m, w->info.id, "%.*s asked to join, and was added to this cluster",
+                          KAP_STR_ARG(w->info.rpc_address));
     end_joiner(m, w, status, err);
     join_drop_predecessors(m);
 }
 
-static void add_at(struct kap_members *m, struct joiner *w, struct kap_str address)
+static void add_joiner_at(struct kap_members *m, struct joiner *w, struct kap_str address)
 {
-    const struct target to = { .address = address,
-                               .key = m->self.key.n ? w->info.key : KAP_STR(""),
-                               .operator_token = w->token };
-    members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
+    const struct call_target to = { .address = address,
+                                    .key = m->self.key.n ? w->info.key : KAP_STR(""),
+                                    .operator_token = w->token };
+    members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
 }
 
-static void joiner_found(struct kap_members *m, struct reach *r, const char *address)
+static void on_joiner_found(struct kap_members *m, struct address_search *r, const char *address)
 {
     struct joiner *w = m->join->joiners;
     struct kap_error err;
     while (w && w->call != r->call)
         w = w->next;
     if (w && address)
-        add_at(m, w, kap_str(address));
+        add_joiner_at(m, w, kap_str(address));
     else if (w)
         end_joiner(m, w,
                    kap_fail(&err, KAP_ESTATE,
@@ -91,51 +93,51 @@ static void joiner_found(struct kap_members *m, struct reach *r, const char *add
 
 static void begin_add(struct kap_members *m, struct joiner *w)
 {
-    const struct place *p = join_place_of(m, kap_str(w->info.id));
-    w->token = MEMBERS_JOIN_TOKEN | ++m->join->last_token;
+    const struct join_seed *p = join_find_seed(m, kap_str(w->info.id));
+    w->token = MEMBERS_JOINER_FLAG | ++m->join->last_token;
     if (p) {
-        add_at(m, w, kap_str(p->address));
+        add_joiner_at(m, w, kap_str(p->address));
         return;
     }
     const struct kap_str port = kap_address_split(w->info.rpc_address).port;
-    struct reach *r = members_reach_new(m, &w->info, joiner_found);
+    struct address_search *r = members_search_new(m, &w->info, on_joiner_found);
     r->call = w->call;
-    members_reach_try(r, w->info.rpc_address, KAP_STR(""));
+    members_search_add(r, w->info.rpc_address, KAP_STR(""));
     if (!(w->info.fixed & KAP_FIXED_RPC))
-        members_reach_try(r, w->info.machine, port);
-    if (m->io.caller)
-        members_reach_try(r, m->io.caller(m->io.ctx, w->call), port);
-    members_reach_start(m, r);
+        members_search_add(r, w->info.machine, port);
+    if (m->io.get_caller_ip)
+        members_search_add(r, m->io.get_caller_ip(m->io.ctx, w->call), port);
+    members_search_start(m, r);
 }
 
 /* Of a cluster that does not exist yet: see the head of this file. */
-static enum kap_status may_form(const struct kap_members *m, struct kap_error *err)
+static enum kap_status check_may_form_cluster(const struct kap_members *m, struct kap_error *err)
 {
     const struct join *j = m->join;
-    const struct place own = join_own_place(m);
+    const struct join_seed own = join_make_own_seed(m);
     KAP_AUTO_FREE char *self = kap_strndup(m->self.rpc_address.p, m->self.rpc_address.n);
-    size_t all = 1, there = 1;
+    size_t nservers = 1, nresponding = 1;
     for (size_t i = 0; i < j->n; i++) {
-        const struct place *p = &j->places[i];
-        if (join_is_own(m, p))
+        const struct join_seed *p = &j->seeds[i];
+        if (join_is_self(m, p))
             continue;
-        all++;
-        there += p->is_known;
-        if (p->is_known && p->removed_us)
+        nservers++;
+        nresponding += p->has_responded;
+        if (p->has_responded && p->has_removed_us)
             return kap_fail(err, KAP_ESTATE, "%s was removed from the cluster of %s", self, p->address);
-        if (!join_is_other(m, p) || p->is_old)
+        if (!join_is_outsider(m, p) || p->is_old_release)
             continue;
-        if (join_leads(p, &own))
+        if (join_is_preferred(p, &own))
             return kap_fail(err, KAP_ESTATE, "%s is about to join %s", self, p->address);
-        if (p->forms)
+        if (p->is_forming)
             return kap_fail(err, KAP_ESTATE, "%s and %s form a cluster at the same time", self, p->address);
     }
-    if (2 * there <= all)
+    if (2 * nresponding <= nservers)
         return kap_fail(err, KAP_ESTATE,
                         "only %zu of the %zu servers of [cluster] join answer; more than half are needed to form a "
                         "cluster",
-                        there, all);
-    if (there < all && j->now_ns - j->started_ns < PATIENCE_NS)
+                        nresponding, nservers);
+    if (nresponding < nservers && j->now_ns - j->started_ns < FORM_WAIT_NS)
         return kap_fail(err, KAP_ESTATE, "%s waits for the other servers of [cluster] join", self);
     return KAP_OK;
 }
@@ -143,7 +145,7 @@ static enum kap_status may_form(const struct kap_members *m, struct kap_error *e
 void join_add_joiners(struct kap_members *m)
 {
     struct kap_error err;
-    const enum kap_status status = m->n > 1 ? KAP_OK : may_form(m, &err);
+    const enum kap_status status = m->n > 1 ? KAP_OK : check_may_form_cluster(m, &err);
     for (struct joiner *w = m->join->joiners, *next; w; w = next) {
         next = w->next;
         if (w->token)
@@ -159,8 +161,8 @@ static enum kap_status check_trust(const struct kap_members *m, const Kap__Rpc__
                                    struct kap_str key, struct kap_error *err)
 {
     const struct join *j = m->join;
-    const struct kap_join join = { kap_pb_str(call->cluster_id), m->self.key, m->self.key.n ? key : KAP_STR(""),
-                                   .asks = true };
+    const struct kap_join_parties join = { kap_pb_str(call->cluster_id), m->self.key, m->self.key.n ? key : KAP_STR(""),
+                                           .is_join_request = true };
     KAP_AUTO_FREE char *self = kap_strndup(m->self.rpc_address.p, m->self.rpc_address.n);
     if (j->secret[0])
         return kap_join_is_proved(kap_str(j->secret), &join, kap_pb_str(call->consent))
@@ -170,10 +172,10 @@ static enum kap_status check_trust(const struct kap_members *m, const Kap__Rpc__
         return kap_fail(err, KAP_EDENIED, "%s has no [cluster] join: set it, or use 'kapacitor-ctl member add'", self);
     if (j->has_ca)
         return KAP_OK;
-    if (!join_may_ask(m))
+    if (!join_is_permitted(m))
         return kap_fail(err, KAP_EDENIED, "%s has an admin, so servers join it only with a [cluster] shared-secret",
                         self);
-    if (join_place_of(m, from))
+    if (join_find_seed(m, from))
         return KAP_OK;
     m->join->round_at_ns = KAP_MIN(m->join->round_at_ns, m->join->now_ns + JOIN_ROUND_NS); /* it may be new there */
     return kap_fail(err, KAP_EDENIED,
@@ -185,22 +187,23 @@ static enum kap_status check_trust(const struct kap_members *m, const Kap__Rpc__
 static enum kap_status check_joiner(const struct kap_members *m, const Kap__Rpc__MemberCall *call,
                                     const struct kap_member_info *info, struct kap_error *err)
 {
-    const struct kap_outline_form form = join_outline_form(m);
-    const struct place *p = join_place_of(m, kap_str(info->id));
-    const struct kap_member_info *old = holder(m, p ? kap_str(p->address) : info->rpc_address, info->id);
+    const struct kap_outline_hasher hasher = join_get_hasher(m);
+    const struct join_seed *p = join_find_seed(m, kap_str(info->id));
+    const struct kap_member_info *old = find_member_by_address(m, p ? kap_str(p->address) : info->rpc_address,
+                                                               info->id);
     KAP_AUTO_BUF struct kap_buf names = { 0 };
-    if (kap_catalog_was_dropped(m->catalog, KAP_CATALOG_MEMBER, kap_str(info->id)))
+    if (kap_catalog_has_tombstone(m->catalog, KAP_CATALOG_MEMBER, kap_str(info->id)))
         return kap_fail(err, KAP_ESTATE,
                         "%.*s was removed from the cluster: only 'kapacitor-ctl member add' adds it again",
                         KAP_STR_ARG(info->rpc_address));
-    if (m->n == 1 && m->join->asks)
+    if (m->n == 1 && m->join->is_requesting)
         return kap_fail(err, KAP_ESTATE, "%.*s is about to join another server", KAP_STR_ARG(m->self.rpc_address));
     if (m->n >= KAP_MEMBERS_MAX)
         return kap_fail(err, KAP_ELIMIT, "a cluster has at most %d members", KAP_MEMBERS_MAX);
     if (old && !join_is_gone(m, old))
         return kap_fail(err, KAP_ESTATE, "member %s, which had the address %.*s before, may still run", old->id,
                         KAP_STR_ARG(old->rpc_address));
-    if (kap_outline_compare(m->catalog, &form, kap_pb_str(call->definitions), &names))
+    if (kap_outline_compare(m->catalog, &hasher, kap_pb_str(call->definitions), &names))
         return kap_fail(err, KAP_ESTATE,
                         "both have definitions that contradict each other (%s): delete them on one side, or use "
                         "'kapacitor-ctl member add' on the side whose definitions are to be kept",
@@ -208,7 +211,7 @@ static enum kap_status check_joiner(const struct kap_members *m, const Kap__Rpc_
     return KAP_OK;
 }
 
-static struct joiner *joiner_of(const struct join *j, struct kap_str id)
+static struct joiner *find_joiner(const struct join *j, struct kap_str id)
 {
     struct joiner *w = j->joiners;
     while (w && !kap_str_is(id, w->info.id))
@@ -216,25 +219,25 @@ static struct joiner *joiner_of(const struct join *j, struct kap_str id)
     return w;
 }
 
-void members_join_requested(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                            struct kap_str key, uint64_t call_id)
+void members_join_on_request(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
+                             struct kap_str key, uint64_t call_id)
 {
     struct join *j = m->join;
     struct kap_member_info info;
     struct kap_error err;
     enum kap_status status = KAP_OK;
-    if (!members_info_read(call->caller, &info) || !kap_str_is(from, info.id) || kap_str_is(from, m->self.id))
+    if (!members_info_decode(call->caller, &info) || !kap_str_is(from, info.id) || kap_str_is(from, m->self.id))
         status = kap_fail(&err, KAP_EINVAL, "it is not clear who asks to be added");
-    if (status == KAP_OK && j->stopped)
+    if (status == KAP_OK && j->is_stopped)
         status = kap_fail(&err, KAP_ESTATE, "%.*s is shutting down", KAP_STR_ARG(m->self.rpc_address));
     if (status == KAP_OK)
         status = check_trust(m, call, from, key, &err);
-    if (status == KAP_OK && joiner_of(j, from))
+    if (status == KAP_OK && find_joiner(j, from))
         status = kap_fail(&err, KAP_ESTATE, "%.*s is being added already", KAP_STR_ARG(info.rpc_address));
     if (status == KAP_OK)
         status = check_joiner(m, call, &info, &err);
     if (status != KAP_OK) {
-        struct place *p = join_place_of(m, from);
+        struct join_seed *p = join_find_seed(m, from);
         if (p)
             join_set_text(&p->refusal, err.msg);
         members_reply(m, call_id, status, &err);
@@ -248,8 +251,8 @@ void members_join_requested(struct kap_members *m, const Kap__Rpc__MemberCall *c
     j->joiners = w;
     if (m->n > 1)
         join_add_joiners(m);
-    else if (j->open)
-        j->again = true;
+    else if (j->npending)
+        j->must_repeat_round = true;
     else
         join_begin_round(m);
 }

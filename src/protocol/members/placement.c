@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "protocol/members/rendezvous.h"
 
-static void add(struct kap_placement *p, struct kap_str id)
+static void add_member(struct kap_placement *p, struct kap_str id)
 {
     if (p->n == KAP_MEMBERS_MAX || id.n != KAP_UUID_LEN)
         return;
@@ -15,21 +15,21 @@ void kap_placement_set(struct kap_placement *p, const struct kap_placement_membe
     p->n = 0;
     p->redundancy = redundancy;
     for (size_t i = 0; i < n; i++)
-        if (members[i].lives && !members[i].leaves)
-            add(p, members[i].id);
+        if (members[i].is_alive && !members[i].is_leaving)
+            add_member(p, members[i].id);
     if (p->n > 0)
         return;
     for (size_t i = 0; i < n; i++)
-        if (members[i].lives)
-            add(p, members[i].id);
+        if (members[i].is_alive)
+            add_member(p, members[i].id);
 }
 
-size_t kap_placement_copies(const struct kap_placement *p)
+size_t kap_placement_count_replicas(const struct kap_placement *p)
 {
     return p->redundancy == 0 ? p->n : KAP_MIN(p->redundancy, p->n);
 }
 
-static void borrow(const struct kap_placement *p, struct kap_str ret[static KAP_MEMBERS_MAX])
+static void borrow_ids(const struct kap_placement *p, struct kap_str ret[static KAP_MEMBERS_MAX])
 {
     for (size_t i = 0; i < p->n; i++)
         ret[i] = kap_strn(p->members[i], KAP_UUID_LEN);
@@ -38,29 +38,30 @@ static void borrow(const struct kap_placement *p, struct kap_str ret[static KAP_
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX])
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    borrow(p, ids);
+    borrow_ids(p, ids);
     return kap_rendezvous_rank(task, ids, p->n, 0, ret);
 }
 
-bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, struct kap_str member)
+bool kap_placement_is_replica(const struct kap_placement *p, struct kap_str task, struct kap_str member)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    borrow(p, ids);
+    borrow_ids(p, ids);
     size_t self = 0;
     while (self < p->n && !kap_str_eq(ids[self], member))
         self++;
-    return self < p->n && kap_rendezvous_has(task, ids, p->n, p->redundancy, self);
+    return self < p->n && kap_rendezvous_is_selected(task, ids, p->n, p->redundancy, self);
 }
 
-size_t kap_placement_keepers(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX])
+size_t kap_placement_list_keepers(const struct kap_placement *p, struct kap_str task,
+                                  uint32_t ret[static KAP_MEMBERS_MAX])
 {
-    const size_t copies = kap_placement_copies(p);
-    const size_t n = KAP_MIN(kap_placement_rank(p, task, ret), KAP_MAX(copies + 1, (size_t)KAP_CHECKPOINT_MEMBERS));
-    memmove(ret, ret + copies, (n - copies) * sizeof *ret);
-    return n - copies;
+    const size_t nreplicas = kap_placement_count_replicas(p);
+    const size_t n = KAP_MIN(kap_placement_rank(p, task, ret), KAP_MAX(nreplicas + 1, (size_t)KAP_CHECKPOINT_MEMBERS));
+    memmove(ret, ret + nreplicas, (n - nreplicas) * sizeof *ret);
+    return n - nreplicas;
 }
 
-const char *kap_placement_first(const struct kap_placement *p, struct kap_str task)
+const char *kap_placement_first_replica(const struct kap_placement *p, struct kap_str task)
 {
     uint32_t order[KAP_MEMBERS_MAX];
     return kap_placement_rank(p, task, order) > 0 ? p->members[order[0]] : NULL;

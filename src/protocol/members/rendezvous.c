@@ -9,14 +9,14 @@ uint64_t kap_rendezvous_score(struct kap_str key, struct kap_str member)
     return XXH3_64bits_withSeed(member.p, member.n, XXH3_64bits(key.p, key.n));
 }
 
-static bool comes_before(uint64_t score_a, struct kap_str a, uint64_t score_b, struct kap_str b)
+static bool ranks_before(uint64_t score_a, struct kap_str a, uint64_t score_b, struct kap_str b)
 {
     return score_a != score_b ? score_a > score_b : kap_str_cmp(a, b) < 0;
 }
 
-bool kap_rendezvous_before(struct kap_str key, struct kap_str a, struct kap_str b)
+bool kap_rendezvous_ranks_before(struct kap_str key, struct kap_str a, struct kap_str b)
 {
-    return comes_before(kap_rendezvous_score(key, a), a, kap_rendezvous_score(key, b), b);
+    return ranks_before(kap_rendezvous_score(key, a), a, kap_rendezvous_score(key, b), b);
 }
 
 size_t kap_rendezvous_rank(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy,
@@ -29,7 +29,7 @@ size_t kap_rendezvous_rank(struct kap_str key, const struct kap_str *members, si
         const uint64_t score = kap_rendezvous_score(key, members[i]);
         size_t at = have;
         while (at > 0 &&
-               comes_before(score, members[i], kap_rendezvous_score(key, members[ret[at - 1]]), members[ret[at - 1]]))
+               ranks_before(score, members[i], kap_rendezvous_score(key, members[ret[at - 1]]), members[ret[at - 1]]))
             at--;
         if (at >= want)
             continue;
@@ -41,14 +41,15 @@ size_t kap_rendezvous_rank(struct kap_str key, const struct kap_str *members, si
     return have;
 }
 
-bool kap_rendezvous_has(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy, size_t self)
+bool kap_rendezvous_is_selected(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy,
+                                size_t self)
 {
     if (redundancy == 0 || redundancy >= n)
         return self < n;
     const uint64_t score = kap_rendezvous_score(key, members[self]);
     size_t before = 0;
     for (size_t i = 0; i < n; i++)
-        if (i != self && comes_before(kap_rendezvous_score(key, members[i]), members[i], score, members[self]))
+        if (i != self && ranks_before(kap_rendezvous_score(key, members[i]), members[i], score, members[self]))
             before++;
     return before < redundancy;
 }

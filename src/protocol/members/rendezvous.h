@@ -11,13 +11,14 @@
  * members are known. */
 uint64_t kap_rendezvous_score(struct kap_str key, struct kap_str member);
 /* Does a come before b for this key? Equal scores are ordered by the bytes of the IDs. */
-bool kap_rendezvous_before(struct kap_str key, struct kap_str a, struct kap_str b);
+bool kap_rendezvous_ranks_before(struct kap_str key, struct kap_str a, struct kap_str b);
 
 /* Writes the indices of the members with the highest scores into ret[], the highest first. Returns their number:
  * min(n, redundancy), or n when redundancy is 0. ret has room for n. */
 size_t kap_rendezvous_rank(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy,
                            uint32_t *ret);
 /* Is members[self] one of them? Cheaper than ranking. */
-bool kap_rendezvous_has(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy, size_t self);
+bool kap_rendezvous_is_selected(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy,
+                                size_t self);
 
 #endif

@@ -1,41 +1,41 @@
 #include "protocol/replicated_log/impl.h"
 
 #define ASK_AGAIN_NS (100 * KAP_MS) /* The leader keeps no requests that it cannot grant. */
-#define OUTLASTS_NS KAP_S           /* A member waits this much longer while another one makes the call. */
+#define EXTRA_WAIT_NS KAP_S         /* A member waits this much longer while another one makes the call. */
 /* A follower whose previous call was made elsewhere asks this much later. So the calls of a burst stay with one member. */
 #define YIELD_NS (5 * KAP_MS)
 /* Larger data would delay the alerts behind them, and would go to members that do not run the task. Replicas read them from the
  * owner, one part at a time. */
 enum { ENTRY_DATA_BYTES = 64 << 10, PART_DATA_BYTES = 256 << 10 };
 
-static struct response *response_of(struct kap_replog *d, uint64_t key)
+static struct response *get_response(struct kap_replog *d, uint64_t key)
 {
     return responses_get(&d->responses, key, d->now);
 }
 
 static bool is_in_progress_elsewhere(const struct kap_replog *d, const struct response *r, uint64_t process)
 {
-    return r->owner && r->owner != process && d->now < r->due_at && view_has(d, r->owner);
+    return r->owner && r->owner != process && d->now < r->reassign_at && view_has(d, r->owner);
 }
 
 /* ---- entries ---- */
 
-static void set_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t most_ns)
+static void set_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t timeout_ns)
 {
-    if (r->step != AWAITED)
+    if (r->state != RESPONSE_AWAITED)
         return;
     if (!owner) {
         r->was_released = true;
-        d->calls.yields &= r->owner == d->process;
+        d->calls.is_yielding &= r->owner == d->process;
     }
     r->owner = owner;
-    r->due_at = d->now + most_ns;
+    r->reassign_at = d->now + timeout_ns;
     for (struct kap_replog_call *c = d->calls.first; c; c = c->next) {
         if (c->key != r->key)
             continue;
         c->is_assigned = owner == d->process && d->now >= c->yields_until;
         if (!owner)
-            c->asks_at = KAP_MAX(d->now, c->yields_until);
+            c->request_at = KAP_MAX(d->now, c->yields_until);
         d->calls.has_news = true;
     }
 }
@@ -49,9 +49,9 @@ static int64_t get_duration(struct reader *in)
 void calls_on_owner(struct kap_replog *d, struct reader *in)
 {
     const uint64_t key = get_word(in), owner = get_word(in);
-    const int64_t most_ns = get_duration(in);
+    const int64_t timeout_ns = get_duration(in);
     if (!in->bad)
-        set_owner(d, response_of(d, key), owner, most_ns);
+        set_owner(d, get_response(d, key), owner, timeout_ns);
 }
 
 static struct kap_str put_response(struct kap_buf *b, const struct response *r)
@@ -66,60 +66,60 @@ static struct kap_str put_response(struct kap_buf *b, const struct response *r)
 }
 
 /* If two members have made the call, the first response in the log counts. NULL: it cannot be read. */
-static const struct response *take_response(struct kap_replog *d, struct reader *in)
+static const struct response *apply_response(struct kap_replog *d, struct reader *in)
 {
     const uint64_t key = get_word(in), owner = get_word(in);
     const int64_t code = get_signed(in);
     const uint64_t size = get_number(in);
-    struct response *r = in->bad ? NULL : response_of(d, key);
-    if (!r || r->step == LOGGED)
+    struct response *r = in->bad ? NULL : get_response(d, key);
+    if (!r || r->state == RESPONSE_LOGGED)
         return r;
     if (owner != d->process) {
         struct kap_buf data = { 0 };
         kap_buf_add(&data, in->in);
         responses_set_data(&d->responses, r, &data, d->now);
     }
-    r->step = LOGGED;
+    r->state = RESPONSE_LOGGED;
     r->owner = owner;
     r->code = code;
     r->size = size;
     d->calls.has_news |= d->calls.first != NULL;
     if (size > 0)
         input_note_rows(d);
-    if (size == 0 && d->input.reader.response)
-        d->input.reader.response(d->input.reader.ctx, key, code);
+    if (size == 0 && d->input.reader.on_response)
+        d->input.reader.on_response(d->input.reader.ctx, key, code);
     return r;
 }
 
 void kap_replog_load_response(struct kap_replog *d, uint64_t key, int64_t code)
 {
-    delivery_enter(d);
-    struct response *r = response_of(d, key);
-    r->step = LOGGED;
+    replog_enter(d);
+    struct response *r = get_response(d, key);
+    r->state = RESPONSE_LOGGED;
     r->code = code;
 }
 
 void calls_on_response(struct kap_replog *d, struct reader *in)
 {
-    (void)take_response(d, in);
+    (void)apply_response(d, in);
 }
 
 void calls_send_response(struct peer *to, const struct response *r)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    link_part(to, PART_RESPONSE, put_response(&b, r));
+    link_add_part(to, PART_RESPONSE, put_response(&b, r));
 }
 
 /* ---- the leader ---- */
 
-static void log_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t most_ns)
+static void log_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t timeout_ns)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, r->key);
     put_word(&b, owner);
-    put_number(&b, (uint64_t)most_ns);
+    put_number(&b, (uint64_t)timeout_ns);
     log_append(d, LOG_CALL, kap_buf_str(&b));
-    set_owner(d, r, owner, most_ns);
+    set_owner(d, r, owner, timeout_ns);
 }
 
 static void log_response(struct kap_replog *d, const struct response *r)
@@ -131,37 +131,37 @@ static void log_response(struct kap_replog *d, const struct response *r)
 /* Without a lease it may have been replaced by a leader that has assigned the call too. */
 static bool is_sure_to_lead(const struct kap_replog *d)
 {
-    return d->view.role == LEADS && d->now >= d->listens_until && d->now < kap_replog_lease(d).until_ns;
+    return d->view.role == ROLE_LEADER && d->now >= d->passive_until && d->now < kap_replog_lease(d).until_ns;
 }
 
-static void assign(struct kap_replog *d, struct response *r, uint64_t to, int64_t most_ns)
+static void assign_call(struct kap_replog *d, struct response *r, uint64_t to, int64_t timeout_ns)
 {
-    if (!is_in_progress_elsewhere(d, r, to) && kap_replog_decides(d) && is_sure_to_lead(d))
-        log_owner(d, r, to, most_ns);
+    if (!is_in_progress_elsewhere(d, r, to) && kap_replog_may_decide(d) && is_sure_to_lead(d))
+        log_owner(d, r, to, timeout_ns);
 }
 
-static void release(struct kap_replog *d, struct response *r, uint64_t owner)
+static void release_call(struct kap_replog *d, struct response *r, uint64_t owner)
 {
-    if (r && r->step == AWAITED && r->owner == owner)
+    if (r && r->state == RESPONSE_AWAITED && r->owner == owner)
         log_owner(d, r, 0, 0);
 }
 
 static void on_request(struct kap_replog *d, struct peer *from, struct reader *in)
 {
     const uint64_t key = get_word(in);
-    const int64_t most_ns = get_duration(in);
+    const int64_t timeout_ns = get_duration(in);
     if (in->bad || !view_has(d, from->contact.process))
         return;
-    struct response *r = response_of(d, key);
-    if (r->step == AWAITED)
-        assign(d, r, from->contact.process, most_ns);
-    else if (r->step == LOGGED) /* A member that joins is not sent the responses with data. */
+    struct response *r = get_response(d, key);
+    if (r->state == RESPONSE_AWAITED)
+        assign_call(d, r, from->contact.process, timeout_ns);
+    else if (r->state == RESPONSE_LOGGED) /* A member that joins is not sent the responses with data. */
         calls_send_response(from, r);
 }
 
-static void on_made(struct kap_replog *d, struct reader *in)
+static void on_call_made(struct kap_replog *d, struct reader *in)
 {
-    const struct response *r = take_response(d, in);
+    const struct response *r = apply_response(d, in);
     if (r)
         log_response(d, r);
 }
@@ -171,8 +171,8 @@ static void on_resubmitted(struct kap_replog *d, struct reader *in)
 {
     struct reader key = *in;
     const struct response *r = responses_find(&d->responses, get_word(&key));
-    if (!r || r->step != LOGGED)
-        on_made(d, in);
+    if (!r || r->state != RESPONSE_LOGGED)
+        on_call_made(d, in);
 }
 
 /* ---- large data ---- */
@@ -182,7 +182,7 @@ static void ask_for_data(struct kap_replog *d, struct kap_replog_call *c, struct
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, c->key);
     put_number(&b, c->response.data.n);
-    link_part(owner, PART_READ, kap_buf_str(&b));
+    link_add_part(owner, PART_READ, kap_buf_str(&b));
     c->read_at = d->now;
 }
 
@@ -197,15 +197,15 @@ static void on_read(const struct kap_replog *d, struct peer *from, struct reader
     put_number(&b, offset);
     if (offset < data.n)
         kap_buf_addn(&b, data.p + offset, KAP_MIN(data.n - (size_t)offset, (size_t)PART_DATA_BYTES));
-    link_part(from, PART_DATA, kap_buf_str(&b));
+    link_add_part(from, PART_DATA, kap_buf_str(&b));
 }
 
-static void answer(struct kap_replog_call *c, bool is_known)
+static void decide_call(struct kap_replog_call *c, bool has_response)
 {
-    if (!is_known)
+    if (!has_response)
         kap_buf_done(&c->response.data);
-    c->is_answered = true;
-    c->answer(c, is_known);
+    c->is_decided = true;
+    c->on_decision(c, has_response);
 }
 
 static void on_data(struct kap_replog *d, struct peer *from, struct reader *in)
@@ -213,13 +213,13 @@ static void on_data(struct kap_replog *d, struct peer *from, struct reader *in)
     const uint64_t key = get_word(in), offset = get_number(in);
     const struct response *r = in->bad ? NULL : responses_find(&d->responses, key);
     for (struct kap_replog_call *c = r ? d->calls.first : NULL; c; c = c->next) {
-        if (c->key != key || c->is_answered || !c->read_at || c->response.data.n != offset)
+        if (c->key != key || c->is_decided || !c->read_at || c->response.data.n != offset)
             continue;
         kap_buf_add(&c->response.data, in->in);
         if (in->in.n && c->response.data.n < r->size)
             ask_for_data(d, c, from);
         else
-            answer(c, c->response.data.n == r->size);
+            decide_call(c, c->response.data.n == r->size);
     }
 }
 
@@ -228,13 +228,13 @@ static void on_data(struct kap_replog *d, struct peer *from, struct reader *in)
 /* A replica that cannot get the data makes the call itself. */
 static void read_response(struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
-    struct peer *owner = view_has(d, r->owner) ? peer_of_process(d, r->owner) : NULL;
+    struct peer *owner = view_has(d, r->owner) ? peer_by_process(d, r->owner) : NULL;
     c->response.code = r->code;
     if (!c->read_at && response_data(r).n == r->size) {
         kap_buf_add(&c->response.data, response_data(r));
-        answer(c, true);
+        decide_call(c, true);
     } else if (!owner || (c->read_at && d->now - c->read_at >= KAP_TAKEOVER_NS)) {
-        answer(c, false);
+        decide_call(c, false);
     } else if (!c->read_at) {
         ask_for_data(d, c, owner);
     }
@@ -244,32 +244,32 @@ static void read_response(struct kap_replog *d, struct kap_replog_call *c, const
 static void ask_leader(struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
     struct peer *leader = view_leader(d);
-    if (!leader || d->now < c->asks_at + (is_in_progress_elsewhere(d, r, d->process) ? OUTLASTS_NS : 0))
+    if (!leader || d->now < c->request_at + (is_in_progress_elsewhere(d, r, d->process) ? EXTRA_WAIT_NS : 0))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, c->key);
-    put_number(&b, (uint64_t)c->most_ns);
-    link_part(leader, PART_CALL, kap_buf_str(&b));
-    c->asks_at = d->now + ASK_AGAIN_NS;
+    put_number(&b, (uint64_t)c->timeout_ns);
+    link_add_part(leader, PART_CALL, kap_buf_str(&b));
+    c->request_at = d->now + ASK_AGAIN_NS;
 }
 
-static void confirm(const struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
+static void confirm_response(const struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
-    if (r->step == LOGGED)
+    if (r->state == RESPONSE_LOGGED)
         c->response.code = r->code;
-    if (r->step != RECEIVED_HERE || d->nlisted == 0)
-        answer(c, true);
+    if (r->state != RESPONSE_LOCAL || d->nlisted == 0)
+        decide_call(c, true);
 }
 
-static void advance(struct kap_replog *d, struct kap_replog_call *c)
+static void advance_call(struct kap_replog *d, struct kap_replog_call *c)
 {
-    struct response *r = response_of(d, c->key);
+    struct response *r = get_response(d, c->key);
     if (c->is_made) {
-        confirm(d, c, r);
+        confirm_response(d, c, r);
         return;
     }
-    c->was_released = r->was_released || r->step != AWAITED;
-    if (r->step != AWAITED) {
+    c->was_released = r->was_released || r->state != RESPONSE_AWAITED;
+    if (r->state != RESPONSE_AWAITED) {
         read_response(d, c, r);
         return;
     }
@@ -277,19 +277,19 @@ static void advance(struct kap_replog *d, struct kap_replog_call *c)
         return;
     c->yields_until = 0;
     /* After a suspension the assignment may be out of date. */
-    c->is_assigned &= d->view.role != OUTSIDE && d->now >= d->listens_until;
-    if (!c->is_assigned && d->view.role == LEADS)
-        assign(d, r, d->process, c->most_ns);
+    c->is_assigned &= d->view.role != ROLE_OUTSIDE && d->now >= d->passive_until;
+    if (!c->is_assigned && d->view.role == ROLE_LEADER)
+        assign_call(d, r, d->process, c->timeout_ns);
     if (c->is_assigned || d->nlisted == 0)
-        answer(c, false);
-    else if (d->now >= d->listens_until)
+        decide_call(c, false);
+    else if (d->now >= d->passive_until)
         ask_leader(d, c, r);
 }
 
 /* Equal calls of one caller are different calls: two equal points in a write are posted twice. */
-static uint64_t numbered_key(struct kap_replog *d, const struct kap_replog_call *c)
+static uint64_t make_numbered_key(struct kap_replog *d, const struct kap_replog_call *c)
 {
-    struct response *first = response_of(d, c->key);
+    struct response *first = get_response(d, c->key);
     first->repeats = c->caller && first->caller == c->caller ? first->repeats + 1 : 0;
     first->caller = c->caller;
     return c->key + first->repeats * UINT64_C(0xd6e8feb86659fd93);
@@ -297,57 +297,57 @@ static uint64_t numbered_key(struct kap_replog *d, const struct kap_replog_call 
 
 void kap_replog_begin_call(struct kap_replog *d, struct kap_replog_call *call)
 {
-    delivery_input(d);
+    replog_enter_with_work(d);
     if (d->view.leader)
         d->calls.leader = d->view.leader;
     if (call->is_of_leader)
         call->key ^= d->calls.leader;
-    call->key = numbered_key(d, call);
-    call->most_ns = KAP_MIN(call->most_ns, KAP_RESPONSE_NS);
-    call->asks_at = d->now + (d->calls.made_latest ? 0 : YIELD_NS);
-    if (call->yields || (d->calls.yields && !call->is_of_leader))
-        call->asks_at = call->yields_until = d->now + ASK_AGAIN_NS;
+    call->key = make_numbered_key(d, call);
+    call->timeout_ns = KAP_MIN(call->timeout_ns, KAP_RESPONSE_NS);
+    call->request_at = d->now + (d->calls.has_made_latest ? 0 : YIELD_NS);
+    if (call->yields || (d->calls.is_yielding && !call->is_of_leader))
+        call->request_at = call->yields_until = d->now + ASK_AGAIN_NS;
     call->next = d->calls.first;
     d->calls.first = call;
-    advance(d, call);
+    advance_call(d, call);
 }
 
 /* Sends the end of a call to the leader of each view. True: the log has it. */
-static bool report(struct kap_replog *d, struct ended_call *e)
+static bool report_outcome(struct kap_replog *d, struct ended_call *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct response *r = responses_find(&d->responses, e->key);
     struct peer *leader = view_leader(d);
-    if (!r || r->step == LOGGED)
+    if (!r || r->state == RESPONSE_LOGGED)
         return true;
     if (is_sure_to_lead(d)) {
-        if (r->step == RECEIVED_HERE)
-            on_made(d, &(struct reader){ .in = put_response(&b, r) });
+        if (r->state == RESPONSE_LOCAL)
+            on_call_made(d, &(struct reader){ .in = put_response(&b, r) });
         else
-            release(d, r, d->process);
+            release_call(d, r, d->process);
         return true;
     }
     if (leader && e->view != d->view.number) {
         e->view = d->view.number;
-        link_part(leader, r->step == RECEIVED_HERE ? PART_CALL_MADE : PART_CALL_FAILED, put_response(&b, r));
+        link_add_part(leader, r->state == RESPONSE_LOCAL ? PART_CALL_MADE : PART_CALL_FAILED, put_response(&b, r));
     }
     return e->view && r->owner != d->process;
 }
 
-static void note_end(struct kap_replog *d, struct kap_replog_call *call, bool was_made)
+static void note_outcome(struct kap_replog *d, struct kap_replog_call *call, bool was_made)
 {
-    struct response *r = response_of(d, call->key);
-    if (r->step != AWAITED)
+    struct response *r = get_response(d, call->key);
+    if (r->state != RESPONSE_AWAITED)
         return;
     if (was_made) {
-        r->step = RECEIVED_HERE;
+        r->state = RESPONSE_LOCAL;
         r->owner = d->process;
         r->code = call->response.code;
         r->size = call->response.data.failed ? UINT64_MAX : call->response.data.n;
         responses_set_data(&d->responses, r, &call->response.data, d->now);
     }
     struct ended_call e = { .key = call->key };
-    if (report(d, &e))
+    if (report_outcome(d, &e))
         return;
     KAP_GROW(d->calls.ended, d->calls.ended_cap, d->calls.nended + 1);
     d->calls.ended[d->calls.nended++] = e;
@@ -355,32 +355,32 @@ static void note_end(struct kap_replog *d, struct kap_replog_call *call, bool wa
 
 void kap_replog_confirm_call(struct kap_replog *d, struct kap_replog_call *call)
 {
-    delivery_input(d);
-    note_end(d, call, true);
+    replog_enter_with_work(d);
+    note_outcome(d, call, true);
     call->is_made = true;
-    call->is_answered = false;
+    call->is_decided = false;
 }
 
 /* The wait is in proportion to the attempt, so that a task without other replicas is not slowed much. */
-void kap_replog_pass_call(struct kap_replog *d, struct kap_replog_call *call, int64_t took_ns)
+void kap_replog_release_call(struct kap_replog *d, struct kap_replog_call *call, int64_t took_ns)
 {
-    delivery_input(d);
-    call->asks_at = call->yields_until = d->now + KAP_MIN(ASK_AGAIN_NS + took_ns, OUTLASTS_NS);
-    call->is_assigned = call->is_answered = false;
-    d->calls.yields = d->calls.has_news = true;
-    note_end(d, call, false);
+    replog_enter_with_work(d);
+    call->request_at = call->yields_until = d->now + KAP_MIN(ASK_AGAIN_NS + took_ns, EXTRA_WAIT_NS);
+    call->is_assigned = call->is_decided = false;
+    d->calls.is_yielding = d->calls.has_news = true;
+    note_outcome(d, call, false);
 }
 
 void kap_replog_end_call(struct kap_replog *d, struct kap_replog_call *call, bool was_made)
 {
     struct kap_replog_call **at = &d->calls.first;
-    delivery_input(d);
+    replog_enter_with_work(d);
     while (*at != call)
         at = &(*at)->next;
     *at = call->next;
-    d->calls.made_latest = was_made;
-    d->calls.yields &= !was_made || call->is_of_leader;
-    note_end(d, call, was_made);
+    d->calls.has_made_latest = was_made;
+    d->calls.is_yielding &= !was_made || call->is_of_leader;
+    note_outcome(d, call, was_made);
 }
 
 /* ---- messages and time ---- */
@@ -391,16 +391,16 @@ void calls_on_part(struct kap_replog *d, struct peer *from, enum part part, stru
         on_read(d, from, in);
     else if (part == PART_DATA)
         on_data(d, from, in);
-    else if (part == PART_RESPONSE && d->view.role == LEADS)
+    else if (part == PART_RESPONSE && d->view.role == ROLE_LEADER)
         on_resubmitted(d, in);
     else if (part == PART_RESPONSE)
         calls_on_response(d, in);
-    else if (d->view.role == LEADS && part == PART_CALL)
+    else if (d->view.role == ROLE_LEADER && part == PART_CALL)
         on_request(d, from, in);
-    else if (d->view.role == LEADS && part == PART_CALL_MADE)
-        on_made(d, in);
-    else if (d->view.role == LEADS && part == PART_CALL_FAILED)
-        release(d, responses_find(&d->responses, get_word(in)), from->contact.process);
+    else if (d->view.role == ROLE_LEADER && part == PART_CALL_MADE)
+        on_call_made(d, in);
+    else if (d->view.role == ROLE_LEADER && part == PART_CALL_FAILED)
+        release_call(d, responses_find(&d->responses, get_word(in)), from->contact.process);
 }
 
 void calls_tick(struct kap_replog *d)
@@ -408,12 +408,12 @@ void calls_tick(struct kap_replog *d)
     size_t n = 0;
     responses_expire(&d->responses, d->now);
     for (size_t i = 0; i < d->calls.nended; i++)
-        if (!report(d, &d->calls.ended[i]))
+        if (!report_outcome(d, &d->calls.ended[i]))
             d->calls.ended[n++] = d->calls.ended[i];
     d->calls.nended = n;
     for (struct kap_replog_call *c = d->calls.first; c; c = c->next)
-        if (!c->is_answered)
-            advance(d, c);
+        if (!c->is_decided)
+            advance_call(d, c);
     d->calls.has_news = false;
 }
 
@@ -423,8 +423,8 @@ int64_t calls_deadline(const struct kap_replog *d)
         return d->now;
     int64_t at = INT64_MAX;
     for (const struct kap_replog_call *c = d->calls.first; c; c = c->next)
-        if (!c->is_answered)
-            at = KAP_MIN(at, c->asks_at > d->ticked_at ? c->asks_at : d->ticked_at + ASK_AGAIN_NS);
+        if (!c->is_decided)
+            at = KAP_MIN(at, c->request_at > d->ticked_at ? c->request_at : d->ticked_at + ASK_AGAIN_NS);
     return at;
 }
 

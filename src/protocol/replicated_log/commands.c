@@ -3,7 +3,7 @@
 
 enum { COMMANDS_MAX = 100000 }; /* pending ones of this member */
 
-static struct command *add(struct command_queue *q, uint64_t process, uint64_t number, struct kap_str bytes)
+static struct command *enqueue_command(struct command_queue *q, uint64_t process, uint64_t number, struct kap_str bytes)
 {
     struct command *c = kap_alloc(sizeof *c + bytes.n);
     *c = (struct command){ .process = process, .number = number, .n = bytes.n };
@@ -31,23 +31,23 @@ static void drop_all(struct command_queue *q)
         drop_first(q);
 }
 
-static void executed(struct kap_replog *d, uint64_t number)
+static void finish_own_commands(struct kap_replog *d, uint64_t number)
 {
     while (d->commands.own.first && d->commands.own.first->number <= number) {
         if (d->commands.unsent == d->commands.own.first)
             d->commands.unsent = d->commands.unsent->next;
         drop_first(&d->commands.own);
     }
-    if (d->io.executed)
-        d->io.executed(d->io.ctx, number);
+    if (d->io.commands_executed)
+        d->io.commands_executed(d->io.ctx, number);
 }
 
-uint64_t kap_replog_command(struct kap_replog *d, struct kap_str command)
+uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command)
 {
     if (d->commands.own.n >= COMMANDS_MAX)
         return 0;
-    delivery_input(d);
-    const struct command *c = add(&d->commands.own, d->process, ++d->commands.number, command);
+    replog_enter_with_work(d);
+    const struct command *c = enqueue_command(&d->commands.own, d->process, ++d->commands.number, command);
     if (!d->commands.unsent)
         d->commands.unsent = c;
     return c->number;
@@ -57,7 +57,7 @@ uint64_t kap_replog_command(struct kap_replog *d, struct kap_str command)
 void commands_tick(struct kap_replog *d)
 {
     struct peer *leader = view_leader(d);
-    if (d->view.role != LEADS)
+    if (d->view.role != ROLE_LEADER)
         drop_all(&d->commands.received);
     if (!leader)
         return;
@@ -69,7 +69,7 @@ void commands_tick(struct kap_replog *d)
         put_number(&b, d->commands.unsent->number);
         put_number(&b, d->view.number);
         kap_buf_addn(&b, d->commands.unsent->bytes, d->commands.unsent->n);
-        link_part(leader, PART_COMMAND, kap_buf_str(&b));
+        link_add_part(leader, PART_COMMAND, kap_buf_str(&b));
     }
 }
 
@@ -77,15 +77,15 @@ void commands_on_command(struct kap_replog *d, const struct peer *from, struct r
 {
     const uint64_t number = get_number(r), view = get_number(r);
     /* A command from before this member led would overtake earlier ones, which are all sent again. */
-    if (!r->bad && d->view.role == LEADS && view >= d->view.leads_from)
-        (void)add(&d->commands.received, from->contact.process, number, r->in);
+    if (!r->bad && d->view.role == ROLE_LEADER && view >= d->view.leads_from)
+        (void)enqueue_command(&d->commands.received, from->contact.process, number, r->in);
 }
 
 void commands_on_executed(struct kap_replog *d, struct reader *r)
 {
     const uint64_t number = get_number(r);
     if (!r->bad)
-        executed(d, number);
+        finish_own_commands(d, number);
 }
 
 static const struct command *first_command(const struct kap_replog *d)
@@ -96,9 +96,9 @@ static const struct command *first_command(const struct kap_replog *d)
 bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret)
 {
     const struct command *c;
-    while ((c = first_command(d)) && c->n == 0 && d->view.role == LEADS) /* see kap_replog_flush() */
+    while ((c = first_command(d)) && c->n == 0 && d->view.role == ROLE_LEADER) /* see kap_replog_flush() */
         kap_replog_command_done(d);
-    if (!c || !kap_replog_decides(d))
+    if (!c || !kap_replog_may_decide(d))
         return false;
     *ret = kap_strn(c->bytes, c->n);
     return true;
@@ -107,17 +107,17 @@ bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret)
 void kap_replog_command_done(struct kap_replog *d)
 {
     if (d->commands.own.first) {
-        executed(d, d->commands.own.first->number);
+        finish_own_commands(d, d->commands.own.first->number);
         return;
     }
     const struct command *c = d->commands.received.first;
-    struct peer *from = peer_of_process(d, c->process);
+    struct peer *from = peer_by_process(d, c->process);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, c->number);
     if (from)
-        link_part(from, PART_EXECUTED, kap_buf_str(&b));
+        link_add_part(from, PART_EXECUTED, kap_buf_str(&b));
     drop_first(&d->commands.received);
-    delivery_input(d);
+    replog_enter_with_work(d);
 }
 
 void commands_done(struct kap_replog *d)

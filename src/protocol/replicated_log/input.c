@@ -4,13 +4,13 @@
 
 /* After data arrive again, the other members are heard within this time, as a connection is tried every 2 s. A client may have
  * waited 5 s for another member before, as Telegraf does, and the pause must stay within 8 s. */
-#define REACHED_NS (2750 * KAP_MS)
-#define GATHER_NS (100 * KAP_MS)   /* in which the members send a leader the writes that they have kept */
-#define REFUSE_NS (600 * KAP_MS)   /* after a member has found itself in a minority */
-#define BRING_NS (2 * KAP_S)       /* see kap_replog_resubmitted_all() */
-#define LOOK_NS (50 * KAP_MS)      /* between two looks at writes that wait */
-#define REMEMBERED_NS (20 * KAP_S) /* a digest is known for at least this long.. */
-#define CLOCK_JUMPS_NS KAP_MINUTE  /* a smaller difference between the cluster's clock and the leader's is slewed */
+#define RECONNECT_NS (2750 * KAP_MS)
+#define GATHER_NS (100 * KAP_MS)     /* in which the members send a leader the writes that they have kept */
+#define REFUSE_NS (600 * KAP_MS)     /* after a member has found itself in a minority */
+#define RESUBMIT_WAIT_NS (2 * KAP_S) /* see kap_replog_end_resubmission() */
+#define CHECK_EVERY_NS (50 * KAP_MS) /* between two looks at writes that wait */
+#define REMEMBERED_NS (20 * KAP_S)   /* a digest is known for at least this long.. */
+#define CLOCK_JUMPS_NS KAP_MINUTE    /* a smaller difference between the cluster's clock and the leader's is slewed */
 enum {
     DIGESTS = 16384,      /* ..or for this many entries */
     SLEW = 20,            /* the cluster's clock runs faster or slower by one part in so many */
@@ -19,28 +19,29 @@ enum {
 
 /* ---- writes that the log has ---- */
 
-static struct kap_str digest_text(const uint64_t *digest)
+static struct kap_str digest_as_str(const uint64_t *digest)
 {
     return kap_strn((const char *)digest, sizeof *digest);
 }
 
-static void age_digests(struct kap_replog *d)
+static void rotate_digests(struct kap_replog *d)
 {
-    kap_map_free(d->input.older);
-    d->input.older = d->input.newer;
-    d->input.newer = kap_map_new();
-    d->input.aged_at = d->now;
+    kap_map_free(d->input.older_digests);
+    d->input.older_digests = d->input.newer_digests;
+    d->input.newer_digests = kap_map_new();
+    d->input.rotated_at = d->now;
 }
 
 static void forget_digests(struct kap_replog *d)
 {
-    age_digests(d);
-    age_digests(d);
+    rotate_digests(d);
+    rotate_digests(d);
 }
 
 static bool is_in_log(struct kap_replog *d, uint64_t digest)
 {
-    return kap_map_get(d->input.newer, digest_text(&digest)) || kap_map_get(d->input.older, digest_text(&digest));
+    return kap_map_get(d->input.newer_digests, digest_as_str(&digest)) ||
+           kap_map_get(d->input.older_digests, digest_as_str(&digest));
 }
 
 static void note_logged(struct kap_replog *d)
@@ -52,11 +53,11 @@ static void note_logged(struct kap_replog *d)
     }
 }
 
-static void remember(struct kap_replog *d, uint64_t digest)
+static void remember_digest(struct kap_replog *d, uint64_t digest)
 {
-    if (kap_map_len(d->input.newer) >= DIGESTS || d->now - d->input.aged_at >= REMEMBERED_NS)
-        age_digests(d);
-    kap_map_put(d->input.newer, digest_text(&digest), d);
+    if (kap_map_len(d->input.newer_digests) >= DIGESTS || d->now - d->input.rotated_at >= REMEMBERED_NS)
+        rotate_digests(d);
+    kap_map_put(d->input.newer_digests, digest_as_str(&digest), d);
     note_logged(d);
 }
 
@@ -65,13 +66,13 @@ static void remember(struct kap_replog *d, uint64_t digest)
 static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str bytes)
 {
     const struct kap_replog_entry e = { bytes, d->input.position_ns, d->input.clock_ns, d->input.ahead_ns, digest };
-    if (d->view.role == OUTSIDE || !d->input.reader.entry)
+    if (d->view.role == ROLE_OUTSIDE || !d->input.reader.on_entry)
         return;
-    remember(d, digest);
-    d->input.was_apart |= d->input.unsure_at && bytes.n;
+    remember_digest(d, digest);
+    d->input.was_partitioned |= d->input.isolated_since && bytes.n;
     if (bytes.n)
-        d->input.latest_ns = e.position_ns;
-    d->input.reader.entry(d->input.reader.ctx, &e);
+        d->input.latest_points_ns = e.position_ns;
+    d->input.reader.on_entry(d->input.reader.ctx, &e);
 }
 
 /* An entry that is read late, as after a suspension, must not set the cluster's clock back here. The writes that have waited in the
@@ -79,41 +80,42 @@ static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str byt
 static void follow_clock(struct kap_replog *d, int64_t leader_ns)
 {
     const int64_t ahead_ns = leader_ns - d->now, before_ns = d->input.leader_ns;
-    const bool has_run_on = before_ns && leader_ns >= before_ns;
-    d->input.ahead_ns = has_run_on ? KAP_MAX(ahead_ns, d->input.ahead_ns - (leader_ns - before_ns) / (SLEW - 1))
-                                   : ahead_ns;
+    const bool has_advanced = before_ns && leader_ns >= before_ns;
+    d->input.ahead_ns = has_advanced ? KAP_MAX(ahead_ns, d->input.ahead_ns - (leader_ns - before_ns) / (SLEW - 1))
+                                     : ahead_ns;
     d->input.leader_ns = leader_ns;
     d->input.slewed_at = d->now;
 }
 
 void input_on_entry(struct kap_replog *d, struct reader *r)
 {
-    const uint64_t digest = get_word(r), fed = get_number(r);
+    const uint64_t digest = get_word(r), data_seconds = get_number(r);
     const int64_t position_ns = (int64_t)get_word(r), clock_ns = (int64_t)get_word(r), now_ns = (int64_t)get_word(r);
     if (r->bad)
         return;
     d->input.position_ns = position_ns;
     d->input.clock_ns = clock_ns;
     follow_clock(d, now_ns);
-    if (fed > d->input.fed && r->in.n)
-        d->input.fed_at = d->now;
-    d->input.fed = fed;
+    if (data_seconds > d->input.data_seconds && r->in.n)
+        d->input.counted_at = d->now;
+    d->input.data_seconds = data_seconds;
     read_entry(d, digest, r->in);
 }
 
 /* A write counts for the second of its entry, which is that of its arrival, as the sides of a partition hold writes for different
  * times. The number stands still while two views compare their strength. */
-static void count_fed(struct kap_replog *d)
+static void count_data_second(struct kap_replog *d)
 {
-    if (d->input.clock_ns / KAP_S != d->input.fed_second && !d->view.rival_at) {
-        d->input.fed++;
-        d->input.fed_at = d->now;
-        d->input.fed_second = d->input.clock_ns / KAP_S;
-        d->input.fed_index = d->log.last + 1;
+    if (d->input.clock_ns / KAP_S != d->input.counted_second && !d->view.rival_since) {
+        d->input.data_seconds++;
+        d->input.counted_at = d->now;
+        d->input.counted_second = d->input.clock_ns / KAP_S;
+        d->input.counted_index = d->log.last + 1;
     }
 }
 
-static void append(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes, uint32_t points)
+static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes,
+                         uint32_t points)
 {
     const int64_t now_ns = d->now + d->input.ahead_ns;
     const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
@@ -125,12 +127,12 @@ static void append(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, st
     /* So no two entries have the same time, and a recovery knows their times from the positions in the input log. */
     d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
     if (points)
-        count_fed(d);
+        count_data_second(d);
     weight_add(d, points, arrived_ns - d->input.ahead_ns);
     struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
     if (entry) {
         put_word(entry, digest);
-        put_number(entry, d->input.fed);
+        put_number(entry, d->input.data_seconds);
         put_word(entry, (uint64_t)d->input.position_ns);
         put_word(entry, (uint64_t)d->input.clock_ns);
         put_word(entry, (uint64_t)now_ns);
@@ -143,7 +145,7 @@ static void append(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, st
 /* An entry by which no time passes. */
 static void append_empty(struct kap_replog *d)
 {
-    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
+    append_write(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
 }
 
 /* ---- the cluster's clock, on the leader ---- */
@@ -158,11 +160,11 @@ static int64_t read_wall_ahead(const struct kap_replog *d)
 
 /* Positions cannot go back, so they would stay in the future after a clock that was wrong for a moment. A leap beyond them waits
  * until it has lasted. */
-static bool doubts_leap(struct kap_replog *d, int64_t ahead_ns)
+static bool should_defer_jump(struct kap_replog *d, int64_t ahead_ns)
 {
     const bool leaps = ahead_ns - KAP_MAX(d->input.ahead_ns, d->input.position_ns - d->now) > CLOCK_JUMPS_NS;
-    d->input.behind_at = !leaps ? 0 : d->input.behind_at ? d->input.behind_at : d->now;
-    return leaps && d->now - d->input.behind_at < CLOCK_JUMPS_NS;
+    d->input.behind_since = !leaps ? 0 : d->input.behind_since ? d->input.behind_since : d->now;
+    return leaps && d->now - d->input.behind_since < CLOCK_JUMPS_NS;
 }
 
 /* A step of the leader's own clock applies at once, as on a single server. The difference from a former leader is slewed, as a
@@ -170,14 +172,14 @@ static bool doubts_leap(struct kap_replog *d, int64_t ahead_ns)
 static void adjust_clock(struct kap_replog *d)
 {
     const int64_t wall_ahead_ns = read_wall_ahead(d), off_ns = wall_ahead_ns - d->input.ahead_ns;
-    const int64_t most_ns = (d->now - d->input.slewed_at) / SLEW;
+    const int64_t max_slew_ns = (d->now - d->input.slewed_at) / SLEW;
     d->input.slewed_at = d->now;
-    if (doubts_leap(d, wall_ahead_ns))
+    if (should_defer_jump(d, wall_ahead_ns))
         return;
     const bool was_set = llabs(wall_ahead_ns - d->input.wall_ahead_ns) > KAP_SILENCE_NS;
     d->input.wall_ahead_ns = wall_ahead_ns;
     if (!was_set && llabs(off_ns) <= CLOCK_JUMPS_NS) {
-        d->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, most_ns), -most_ns);
+        d->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, max_slew_ns), -max_slew_ns);
         return;
     }
     if (off_ns < 0) /* Followers see a step back only between two entries: see follow_clock(). */
@@ -193,102 +195,107 @@ static void adjust_clock(struct kap_replog *d)
 static bool may_have_left(const struct kap_replog *d, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
-    const bool has_later_view = s->role != OUTSIDE && s->leader != d->process && s->number > d->view.leads_from;
-    return d->view.role == LEADS && (has_later_view || p->contact.answered_at < d->input.unsure_at);
+    const bool has_later_view = s->role != ROLE_OUTSIDE && s->leader != d->process &&
+                                s->view_number > d->view.leads_from;
+    return d->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < d->input.isolated_since);
 }
 
 /* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
  * alerts, and afterwards its own data come late and in no order. */
 static void count_members(struct kap_replog *d)
 {
-    size_t with_us = 1, missed = 0;
+    size_t with_us = 1, unreachable = 0;
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
-        const bool is_heard = p->contact.process && d->now - p->contact.heard_at < KAP_SILENCE_NS;
-        const bool is_with_us = is_heard && view_has(d, p->contact.process) && !may_have_left(d, p);
+        const bool is_live = p->contact.process && d->now - p->contact.received_at < KAP_SILENCE_NS;
+        const bool is_with_us = is_live && view_has(d, p->contact.process) && !may_have_left(d, p);
         /* A process that has not stated its role yet has just started, unless it was missed: then it may lead another view. */
-        const bool is_outside = p->contact.status.is_known ? p->contact.status.role == OUTSIDE : !d->input.unsure_at;
-        const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves || (is_heard && is_outside);
+        const bool is_outside = p->contact.status.is_known ? p->contact.status.role == ROLE_OUTSIDE
+                                                           : !d->input.isolated_since;
+        const bool has_no_view = peer_liveness(d, p) == KAP_DOWN || p->contact.status.is_ready_to_leave ||
+                                 (is_live && is_outside);
         if (is_with_us || has_no_view)
-            p->input.found_at = d->now;
+            p->input.accounted_for_at = d->now;
         with_us += is_with_us;
-        missed += p->listed && d->now - KAP_MAX(p->input.found_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
-                  !has_no_view;
+        unreachable += p->is_listed && d->now - KAP_MAX(p->input.accounted_for_at, p->listed_at) < KAP_CUT_OFF_NS &&
+                       !is_with_us && !has_no_view;
     }
     /* A member that has just started or returned may complete the majority, while only the missed ones have the earlier points. */
-    if (missed >= with_us)
-        d->input.expects_until = d->now + REACHED_NS;
-    const bool lacks_points = missed >= with_us || (missed && d->input.unsure_at && d->view.role == LEADS &&
-                                                    d->now < d->input.expects_until);
-    const bool is_unsure = lacks_points && has_rule(d, KAP_REPLOG_LATE_DATA);
-    if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS)) {
+    if (unreachable >= with_us)
+        d->input.expects_until = d->now + RECONNECT_NS;
+    const bool lacks_points = unreachable >= with_us ||
+                              (unreachable && d->input.isolated_since && d->view.role == ROLE_LEADER &&
+                               d->now < d->input.expects_until);
+    const bool is_isolated = lacks_points && has_rule(d, KAP_REPLOG_LATE_DATA);
+    if (d->input.isolated_since && !is_isolated &&
+        (!d->input.first_data_at || d->now - d->input.first_data_at < RECONNECT_NS)) {
         d->input.gathers_until = d->now + GATHER_NS;
-        d->input.yields_until = d->now + BRING_NS;
+        d->input.yields_until = d->now + RESUBMIT_WAIT_NS;
     }
-    d->input.unsure_at = !is_unsure ? 0 : d->input.unsure_at ? d->input.unsure_at : d->now;
-    if (!is_unsure || d->now - d->ticked_at > KAP_SILENCE_NS) /* After a suspension earlier data show nothing. */
-        d->input.data_at = 0;
-    d->input.is_minority = missed > with_us;
+    d->input.isolated_since = !is_isolated ? 0 : d->input.isolated_since ? d->input.isolated_since : d->now;
+    if (!is_isolated || d->now - d->ticked_at > KAP_SILENCE_NS) /* After a suspension earlier data show nothing. */
+        d->input.first_data_at = 0;
+    d->input.is_minority = unreachable > with_us;
 }
 
 /* A minority refuses a balanced write, so that one shows nothing. */
 static bool counts_as_data(const struct kap_replog *d, const struct kap_replog_write *w)
 {
-    return w->points && !(w->is_balanced && d->input.is_minority);
+    return w->points && !(w->is_load_balanced && d->input.is_minority);
 }
 
 /* Data that keep arriving show that the others are down or in another partition. */
 static void note_data(struct kap_replog *d)
 {
-    if (d->input.unsure_at && !d->input.data_at)
-        d->input.data_at = d->now;
+    if (d->input.isolated_since && !d->input.first_data_at)
+        d->input.first_data_at = d->now;
 }
 
 /* Rows do not make up for writes that have stopped with the other members: a `deadman` on these would alert. */
 void input_note_rows(struct kap_replog *d)
 {
-    if (!d->input.fed_at || d->now - d->input.fed_at > KAP_CUT_OFF_NS)
+    if (!d->input.counted_at || d->now - d->input.counted_at > KAP_CUT_OFF_NS)
         note_data(d);
     weight_add(d, 1, d->now);
 }
 
-static bool is_heard_follower(const struct kap_replog *d, const struct peer *p)
+static bool is_live_follower(const struct kap_replog *d, const struct peer *p)
 {
-    return view_has(d, p->contact.process) && d->now - p->contact.heard_at < KAP_SILENCE_NS;
+    return view_has(d, p->contact.process) && d->now - p->contact.received_at < KAP_SILENCE_NS;
 }
 
 /* A member that has been full for long is stuck. It misses entries, unless no member works. */
 static bool is_any_full(const struct kap_replog *d)
 {
-    int64_t latest_at = d->input.full_at;
+    int64_t latest_at = d->input.full_since;
     bool some_work = !latest_at;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (!is_heard_follower(d, p))
+        if (!is_live_follower(d, p))
             continue;
-        if (p->link.waits >= LINK_BYTES)
+        if (p->link.unacked_bytes >= LINK_BYTES)
             return true;
-        latest_at = KAP_MAX(latest_at, p->input.full_at);
-        some_work |= !p->input.full_at;
+        latest_at = KAP_MAX(latest_at, p->input.full_since);
+        some_work |= !p->input.full_since;
     }
     return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
 }
 
 static bool has_network(const struct kap_replog *d)
 {
-    return d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
+    return d->input.first_data_at && d->now - d->input.first_data_at >= RECONNECT_NS;
 }
 
-static bool holds_input(const struct kap_replog *d)
+static bool should_delay_writes(const struct kap_replog *d)
 {
-    return d->input.unsure_at && !has_network(d);
+    return d->input.isolated_since && !has_network(d);
 }
 
 /* A write from before the members were missed does not wait for further data, as its client may send none for a long time. If this
  * member had led then, it would have appended the write at once. The same applies to the points that tasks loop back. */
 static bool has_early_data(const struct kap_replog *d)
 {
-    for (const struct kap_replog_write *w = d->input.unlogged; w && w->is_early; w = w->next)
+    for (const struct kap_replog_write *w = d->input.unlogged; w && w->is_before_isolation; w = w->next)
         if (counts_as_data(d, w) || w->is_looped)
             return true;
     return false;
@@ -296,9 +303,9 @@ static bool has_early_data(const struct kap_replog *d)
 
 static bool may_append(const struct kap_replog *d)
 {
-    const bool hands_over = d->view.leaving && d->view.n > 1;
-    return (!holds_input(d) || has_early_data(d)) && !hands_over && !d->view.better_at &&
-           d->now >= KAP_MAX(d->input.gathers_until, d->listens_until) && !is_any_full(d);
+    const bool hands_over = d->view.is_leaving && d->view.n > 1;
+    return (!should_delay_writes(d) || has_early_data(d)) && !hands_over && !d->view.stronger_since &&
+           d->now >= KAP_MAX(d->input.gathers_until, d->passive_until) && !is_any_full(d);
 }
 
 /* ---- the leader ---- */
@@ -323,12 +330,12 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
     const uint32_t points = (uint32_t)get_number(r);
     /* A write from before this member led would overtake earlier ones, which are all sent again. One from a member
      * that has left the view may have waited in the network, while that member has processed it. It comes with the merge. */
-    if (r->bad || d->view.role != LEADS || view < d->view.leads_from || !view_has(d, from->contact.process))
+    if (r->bad || d->view.role != ROLE_LEADER || view < d->view.leads_from || !view_has(d, from->contact.process))
         return;
     const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
     struct received_write *w = kap_alloc(sizeof *w + n);
     *w = (struct received_write){
-        .digest = digest, .arrived_ns = arrived_ns, .points = points, .is_known = n < r->in.n, .n = n
+        .digest = digest, .arrived_ns = arrived_ns, .points = points, .is_in_log = n < r->in.n, .n = n
     };
     memcpy(w->bytes, r->in.p, n);
     *(from->input.first ? &from->input.last->next : &from->input.first) = w;
@@ -339,16 +346,16 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
 
 /* Writes are answered that a member lacks. If that member begins a view and gets no data, this one must be the stronger:
  * their clients' next writes would overtake them otherwise. */
-static void count_ahead(struct kap_replog *d, uint64_t has)
+static void outweigh_silent_half(struct kap_replog *d, uint64_t silent_index)
 {
-    if (has >= d->input.fed_index && !d->view.rival_at) {
-        d->input.fed++;
-        d->input.fed_index = d->log.last + 1;
+    if (silent_index >= d->input.counted_index && !d->view.rival_since) {
+        d->input.data_seconds++;
+        d->input.counted_index = d->log.last + 1;
     }
 }
 
 /* The member whose first write is the oldest one; NULL: there is none. */
-static struct peer *first_to_write(struct kap_replog *d)
+static struct peer *find_oldest_writer(struct kap_replog *d)
 {
     struct peer *first = NULL;
     for (struct peer *p = d->peers; p < d->peers + d->npeers; p++)
@@ -360,10 +367,10 @@ static struct peer *first_to_write(struct kap_replog *d)
 static void append_received(struct kap_replog *d, struct peer *from)
 {
     const struct received_write *w = from->input.first;
-    if (w->is_known || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
-        link_part(from, PART_WRITE_KNOWN, digest_text(&w->digest));
+    if (w->is_in_log || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
+        link_add_part(from, PART_WRITE_IN_LOG, digest_as_str(&w->digest));
     } else {
-        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
+        append_write(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
         if (!w->arrived_ns)
             d->input.resubmitted_ns = d->input.clock_ns;
     }
@@ -374,7 +381,7 @@ static void append_received(struct kap_replog *d, struct peer *from)
 static bool yields_to_resubmitted(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers && d->now < d->input.yields_until; i++)
-        if (d->peers[i].contact.status.brings)
+        if (d->peers[i].contact.status.is_resubmitting)
             return true;
     return false;
 }
@@ -384,7 +391,7 @@ static void append_all(struct kap_replog *d)
 {
     for (bool is_adjusted = false; may_append(d); is_adjusted = true) {
         const struct kap_replog_write *own = d->input.unlogged;
-        struct peer *other = first_to_write(d);
+        struct peer *other = find_oldest_writer(d);
         if ((!own && !other) || ((!other || other->input.first->arrived_ns) && yields_to_resubmitted(d)))
             return;
         if (!is_adjusted)
@@ -392,40 +399,42 @@ static void append_all(struct kap_replog *d)
         if (other && (!own || other->input.first->arrived_ns < own->arrived_at + d->input.ahead_ns)) {
             append_received(d, other);
         } else if (own) {
-            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->points);
+            append_write(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->points);
         }
     }
 }
 
 /* A write does not wait for a member that hangs, as long as half of the members have it. Those outside the view count if
  * they run: with the silent ones they may form a larger view, in which the write would come after its client's next ones. */
-static void commit(struct kap_replog *d)
+static void commit_writes(struct kap_replog *d)
 {
-    uint64_t index = d->log.last, others_have = 0;
-    size_t awaited = 1, others = 0, outside = 0;
+    uint64_t index = d->log.last, silent_index = 0;
+    size_t awaited = 1, silent = 0, outside = 0;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (!view_has(d, p->contact.process) || p->join.admitted) {
-            outside += p->listed && liveness(d, p) != KAP_DOWN && d->now - p->contact.heard_at < KAP_TAKEOVER_NS;
+        if (!view_has(d, p->contact.process) || p->join.admission_index) {
+            outside += p->is_listed && peer_liveness(d, p) != KAP_DOWN &&
+                       d->now - p->contact.received_at < KAP_TAKEOVER_NS;
             continue;
         }
-        const uint64_t has = last_entry_of(d, p);
-        if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
-            others++;
-            others_have = KAP_MAX(others_have, has);
+        const uint64_t peer_index = peer_last_index(d, p);
+        if (peer_index < d->log.last &&
+            (d->now - p->contact.received_at > KAP_WRITE_WAIT_NS || view_is_peer_lagging(d, p))) {
+            silent++;
+            silent_index = KAP_MAX(silent_index, peer_index);
         } else {
-            index = KAP_MIN(index, has);
+            index = KAP_MIN(index, peer_index);
             awaited++;
         }
     }
-    if ((others && awaited < others + outside) || index <= d->input.committed)
+    if ((silent && awaited < silent + outside) || index <= d->input.committed_index)
         return;
-    d->input.committed = index;
-    if (others == awaited)
-        count_ahead(d, others_have);
+    d->input.committed_index = index;
+    if (silent == awaited)
+        outweigh_silent_half(d, silent_index);
     for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].contact.status.awaits && view_has(d, d->peers[i].contact.process))
-            link_greet(&d->peers[i]);
+        if (d->peers[i].contact.status.awaits_commit && view_has(d, d->peers[i].contact.process))
+            link_schedule_header(&d->peers[i]);
 }
 
 /* ---- writes of this member ---- */
@@ -435,27 +444,27 @@ static void send_writes(struct kap_replog *d, struct peer *leader)
     if (d->input.view != d->view.number)
         d->input.unsent = d->input.unlogged;
     d->input.view = d->view.number;
-    for (; d->input.unsent && link_has_room(leader); d->input.unsent = d->input.unsent->next) {
+    for (; d->input.unsent && link_has_capacity(leader); d->input.unsent = d->input.unsent->next) {
         const struct kap_replog_write *w = d->input.unsent;
-        kap_buf_reset(&d->blob);
-        put_number(&d->blob, d->view.number);
-        put_word(&d->blob, w->digest);
-        put_word(&d->blob, w->is_resubmitted ? 0 : (uint64_t)(w->arrived_at + d->input.ahead_ns));
-        put_number(&d->blob, counts_as_data(d, w) ? w->points : 0);
-        kap_buf_add(&d->blob, w->bytes);
-        link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
+        kap_buf_reset(&d->scratch);
+        put_number(&d->scratch, d->view.number);
+        put_word(&d->scratch, w->digest);
+        put_word(&d->scratch, w->is_resubmitted ? 0 : (uint64_t)(w->arrived_at + d->input.ahead_ns));
+        put_number(&d->scratch, counts_as_data(d, w) ? w->points : 0);
+        kap_buf_add(&d->scratch, w->bytes);
+        link_add_part(leader, PART_WRITE, kap_buf_str(&d->scratch));
     }
 }
 
-void input_on_known(struct kap_replog *d, const struct peer *from, struct reader *r)
+void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const uint64_t digest = get_word(r);
     if (!r->bad && from == view_leader(d))
-        remember(d, digest);
+        remember_digest(d, digest);
 }
 
 /* `before`: the write in front of it; NULL: it is the first one. */
-static void answer(struct kap_replog *d, struct kap_replog_write *before, bool is_committed)
+static void finish_write(struct kap_replog *d, struct kap_replog_write *before, bool is_committed)
 {
     struct kap_replog_write *w = before ? before->next : d->input.first;
     *(before ? &before->next : &d->input.first) = w->next;
@@ -467,20 +476,21 @@ static void answer(struct kap_replog *d, struct kap_replog_write *before, bool i
         d->input.unlogged = w->next;
     if (d->input.unsent == w)
         d->input.unsent = w->next;
-    d->input.reader.answer(d->input.reader.ctx, w, is_committed);
+    d->input.reader.on_write_done(d->input.reader.ctx, w, is_committed);
 }
 
 static void refuse_overdue(struct kap_replog *d)
 {
-    const bool is_cut_off = d->input.is_minority && d->input.unsure_at && d->now - d->input.unsure_at >= REFUSE_NS;
-    const bool has_left = d->view.role == OUTSIDE;
-    if (!is_cut_off && !has_left && d->now - d->input.looked_at < LOOK_NS)
+    const bool is_cut_off = d->input.is_minority && d->input.isolated_since &&
+                            d->now - d->input.isolated_since >= REFUSE_NS;
+    const bool has_left = d->view.role == ROLE_OUTSIDE;
+    if (!is_cut_off && !has_left && d->now - d->input.checked_at < CHECK_EVERY_NS)
         return;
-    d->input.looked_at = d->now;
+    d->input.checked_at = d->now;
     for (struct kap_replog_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
-        const bool is_overdue = w->patience_ns && d->now - w->arrived_at >= w->patience_ns;
-        if ((is_cut_off && w->is_balanced) || (has_left && w->is_of_side) || is_overdue)
-            answer(d, before, false);
+        const bool is_overdue = w->timeout_ns && d->now - w->arrived_at >= w->timeout_ns;
+        if ((is_cut_off && w->is_load_balanced) || (has_left && w->is_bound_to_view) || is_overdue)
+            finish_write(d, before, false);
         else
             before = w;
     }
@@ -497,7 +507,7 @@ static void add_last(struct kap_replog *d, struct kap_replog_write *w)
         d->input.unsent = w;
 }
 
-static void insert(struct kap_replog *d, struct kap_replog_write **at, struct kap_replog_write *w)
+static void insert_write(struct kap_replog *d, struct kap_replog_write **at, struct kap_replog_write *w)
 {
     w->next = *at;
     *at = w;
@@ -507,7 +517,7 @@ static void insert(struct kap_replog *d, struct kap_replog_write **at, struct ka
         d->input.unlogged = d->input.unsent = w;
 }
 
-static struct kap_replog_write **place_of_unlogged(struct kap_replog *d)
+static struct kap_replog_write **find_unlogged_link(struct kap_replog *d)
 {
     struct kap_replog_write **at = &d->input.first;
     while (*at != d->input.unlogged)
@@ -519,7 +529,7 @@ static struct kap_replog_write **place_of_unlogged(struct kap_replog *d)
 static void add_resubmitted(struct kap_replog *d, struct kap_replog_write *w)
 {
     struct kap_replog_write *before = d->input.last_resubmitted;
-    insert(d, before && !before->index ? &before->next : place_of_unlogged(d), w);
+    insert_write(d, before && !before->index ? &before->next : find_unlogged_link(d), w);
     d->input.last_resubmitted = w;
 }
 
@@ -527,67 +537,67 @@ static void add_resubmitted(struct kap_replog *d, struct kap_replog_write *w)
  * entry, as the time of the tasks must stand still. */
 static void add_looped(struct kap_replog *d, struct kap_replog_write *w)
 {
-    struct kap_replog_write **at = place_of_unlogged(d);
-    while (*at && (*at)->is_early)
+    struct kap_replog_write **at = find_unlogged_link(d);
+    while (*at && (*at)->is_before_isolation)
         at = &(*at)->next;
-    w->is_early = true;
+    w->is_before_isolation = true;
     w->arrived_at = d->input.clock_ns - d->input.ahead_ns;
-    insert(d, at, w);
+    insert_write(d, at, w);
 }
 
-void input_note_apart(struct kap_replog *d)
+void input_note_partitioned(struct kap_replog *d)
 {
-    d->input.was_apart = true;
+    d->input.was_partitioned = true;
 }
 
-bool input_brings(const struct kap_replog *d)
+bool input_is_resubmitting(const struct kap_replog *d)
 {
-    if (d->view.role == OUTSIDE)
-        return d->input.was_apart;
-    return d->now < d->input.holds_until || (d->input.unlogged && d->input.unlogged->is_resubmitted);
+    if (d->view.role == ROLE_OUTSIDE)
+        return d->input.was_partitioned;
+    return d->now < d->input.delays_until || (d->input.unlogged && d->input.unlogged->is_resubmitted);
 }
 
-void kap_replog_resubmitted_all(struct kap_replog *d)
+void kap_replog_end_resubmission(struct kap_replog *d)
 {
-    delivery_input(d);
-    d->input.is_merging &= d->view.role == OUTSIDE; /* A merge that ends outside of its view has failed. */
-    if (d->view.role != OUTSIDE)
+    replog_enter_with_work(d);
+    d->input.is_merging &= d->view.role == ROLE_OUTSIDE; /* A merge that ends outside of its view has failed. */
+    if (d->view.role != ROLE_OUTSIDE)
         retraction_end(d);
-    d->input.holds_until = 0;
+    d->input.delays_until = 0;
     d->input.last_resubmitted = NULL;
 }
 
 void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w)
 {
-    delivery_input(d);
+    replog_enter_with_work(d);
     w->arrived_at = d->now;
     w->index = 0;
     count_members(d);
-    w->is_early = !d->input.unsure_at;
-    if (w->is_resubmitted && d->now < d->input.holds_until)
+    w->is_before_isolation = !d->input.isolated_since;
+    if (w->is_resubmitted && d->now < d->input.delays_until)
         add_resubmitted(d, w);
-    else if (w->is_looped && d->view.role == LEADS && holds_input(d))
+    else if (w->is_looped && d->view.role == ROLE_LEADER && should_delay_writes(d))
         add_looped(d, w);
     else
         add_last(d, w);
     if (counts_as_data(d, w))
         note_data(d);
     if (view_leader(d)) /* A write that the log has already is not sent, but needs to hear of its commit. */
-        link_greet(view_leader(d));
+        link_schedule_header(view_leader(d));
 }
 
 void kap_replog_refuse_writes(struct kap_replog *d)
 {
     while (d->input.first)
-        answer(d, NULL, false);
+        finish_write(d, NULL, false);
 }
 
-static void answer_committed(struct kap_replog *d)
+static void finish_committed(struct kap_replog *d)
 {
-    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed) {
+    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed_index) {
         /* Its entry may be from before this member missed the others, and they may lack it all the same. */
-        d->input.was_apart |= d->input.unsure_at && d->input.first->bytes.n;
-        answer(d, NULL, true);
+        d->input.was_partitioned |= d->input.isolated_since && d->input.first->bytes.n;
+        finish_write(d, NULL, true);
     }
 }
 
@@ -596,44 +606,45 @@ static void answer_committed(struct kap_replog *d)
 static bool is_commit_awaited(const struct kap_replog *d)
 {
     bool is_awaited = d->input.first != NULL;
-    for (size_t i = 0; i < d->npeers && d->view.role == LEADS; i++)
-        is_awaited |= d->peers[i].contact.status.awaits;
+    for (size_t i = 0; i < d->npeers && d->view.role == ROLE_LEADER; i++)
+        is_awaited |= d->peers[i].contact.status.awaits_commit;
     return is_awaited;
 }
 
 void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed)
 {
     const struct status *s = &p->contact.status;
-    p->input.full_at = !s->is_full ? 0 : p->input.full_at ? p->input.full_at : d->now;
-    if (p == view_leader(d) && s->role == LEADS && s->number == d->view.number)
-        d->input.committed = KAP_MAX(d->input.committed, KAP_MIN(committed, d->log.last));
-    if (d->view.role == LEADS && s->awaits && s->leader == d->process && committed < d->input.committed)
-        link_greet(p);
+    p->input.full_since = !s->is_full ? 0 : p->input.full_since ? p->input.full_since : d->now;
+    if (p == view_leader(d) && s->role == ROLE_LEADER && s->view_number == d->view.number)
+        d->input.committed_index = KAP_MAX(d->input.committed_index, KAP_MIN(committed, d->log.last));
+    if (d->view.role == ROLE_LEADER && s->awaits_commit && s->leader == d->process &&
+        committed < d->input.committed_index)
+        link_schedule_header(p);
     d->input.has_news |= p->input.first || is_commit_awaited(d);
 }
 
-void input_step(struct kap_replog *d, enum kap_replog_step step)
+void input_note_step(struct kap_replog *d, enum kap_replog_step step)
 {
     if (step == KAP_REPLOG_LEFT) { /* The next log has other indexes, and may lack these writes. */
         for (struct kap_replog_write *w = d->input.first; w; w = w->next)
             w->index = 0;
         d->input.unlogged = d->input.unsent = d->input.first;
-        d->input.committed = 0;
+        d->input.committed_index = 0;
         forget_digests(d);
     }
-    d->input.holds_until = step == KAP_REPLOG_JOINED && d->input.was_apart ? d->now + BRING_NS : 0;
+    d->input.delays_until = step == KAP_REPLOG_JOINED && d->input.was_partitioned ? d->now + RESUBMIT_WAIT_NS : 0;
     d->input.is_merging |= step == KAP_REPLOG_JOINED;
     d->input.leader_ns = 0;
-    d->input.was_apart &= step != KAP_REPLOG_JOINED;
+    d->input.was_partitioned &= step != KAP_REPLOG_JOINED;
     d->input.last_resubmitted = NULL;
-    if (d->input.reader.step)
-        d->input.reader.step(d->input.reader.ctx, step);
+    if (d->input.reader.on_step)
+        d->input.reader.on_step(d->input.reader.ctx, step);
 }
 
 void input_begin_leading(struct kap_replog *d)
 {
     d->input.wall_ahead_ns = read_wall_ahead(d);
-    d->input.behind_at = 0;
+    d->input.behind_since = 0;
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
     /* Its tasks or its events have a gap, and must not replace those of another view. */
     if ((d->input.is_merging || d->retraction.lacks_events) && d->view.n == 1) {
@@ -646,7 +657,7 @@ void input_begin_leading(struct kap_replog *d)
  * the entries that it has missed. */
 void input_admit(struct kap_replog *d, int64_t position_ns)
 {
-    if (!d->input.reader.entry)
+    if (!d->input.reader.on_entry)
         return;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns + KAP_MS);
     append_empty(d);
@@ -658,25 +669,25 @@ void input_tick(struct kap_replog *d)
     d->input.has_news = false;
     count_members(d);
     refuse_overdue(d);
-    if (d->now - d->input.aged_at >= 2 * REMEMBERED_NS)
+    if (d->now - d->input.rotated_at >= 2 * REMEMBERED_NS)
         forget_digests(d);
     note_logged(d);
-    if (leader && d->now >= d->input.holds_until)
+    if (leader && d->now >= d->input.delays_until)
         send_writes(d, leader);
-    if (d->view.role == LEADS) {
+    if (d->view.role == ROLE_LEADER) {
         append_all(d);
-        commit(d);
+        commit_writes(d);
     }
-    for (size_t i = 0; i < d->npeers && d->view.role != LEADS; i++)
+    for (size_t i = 0; i < d->npeers && d->view.role != ROLE_LEADER; i++)
         input_forget(&d->peers[i]);
-    answer_committed(d);
+    finish_committed(d);
 }
 
 int64_t input_deadline(const struct kap_replog *d)
 {
     if (d->input.has_news)
         return d->now;
-    const int64_t at = d->input.first ? d->ticked_at + LOOK_NS : INT64_MAX;
+    const int64_t at = d->input.first ? d->ticked_at + CHECK_EVERY_NS : INT64_MAX;
     return d->input.gathers_until > d->ticked_at ? KAP_MIN(at, d->input.gathers_until) : at;
 }
 
@@ -687,10 +698,10 @@ void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader 
     d->input.reader = *reader;
 }
 
-void kap_replog_had_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks)
+void kap_replog_note_local_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks)
 {
-    delivery_enter(d);
-    d->input.fed = runs_tasks;
+    replog_enter(d);
+    d->input.data_seconds = runs_tasks;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
     d->input.clock_ns = kap_clock_wall(d->config.clock);
     d->input.ahead_ns = d->input.wall_ahead_ns = d->input.clock_ns - d->now;
@@ -698,7 +709,7 @@ void kap_replog_had_input(struct kap_replog *d, int64_t position_ns, bool runs_t
 
 void kap_replog_load_input(struct kap_replog *d, int64_t position_ns)
 {
-    d->input.latest_ns = position_ns;
+    d->input.latest_points_ns = position_ns;
 }
 
 int64_t kap_replog_position(const struct kap_replog *d)
@@ -708,24 +719,24 @@ int64_t kap_replog_position(const struct kap_replog *d)
 
 void kap_replog_set_full(struct kap_replog *d, bool is_full)
 {
-    if (is_full == (d->input.full_at != 0))
+    if (is_full == (d->input.full_since != 0))
         return;
-    delivery_input(d);
-    d->input.full_at = is_full ? d->now : 0;
+    replog_enter_with_work(d);
+    d->input.full_since = is_full ? d->now : 0;
     if (view_leader(d))
-        link_greet(view_leader(d));
+        link_schedule_header(view_leader(d));
 }
 
 void input_init(struct kap_replog *d)
 {
     forget_digests(d);
-    kap_replog_had_input(d, 0, false);
+    kap_replog_note_local_input(d, 0, false);
 }
 
 void input_done(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
         input_forget(&d->peers[i]);
-    kap_map_free(d->input.newer);
-    kap_map_free(d->input.older);
+    kap_map_free(d->input.newer_digests);
+    kap_map_free(d->input.older_digests);
 }

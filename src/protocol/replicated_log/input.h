@@ -13,16 +13,17 @@ struct kap_replog_write { /* belongs to the driver, which keeps it until it is a
     struct kap_str bytes; /* "": a tick, which only makes time pass */
     uint64_t digest; /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
     uint32_t points; /* from outside, which show that this member has a network; 0: the server has made the write */
-    bool is_of_side; /* it reports what this member could not reach, so it is refused when the member leaves its view */
-    bool is_balanced;    /* its client can use another member, so a minority refuses it */
-    bool is_resubmitted; /* its points are from the former view of this member: see kap_replog_resubmitted_all() */
-    bool is_looped;      /* a task has made its points from those of an earlier entry */
-    int64_t patience_ns; /* it is refused if it is not committed in this time; 0: never */
+    bool
+        is_bound_to_view; /* it reports what this member could not reach, so it is refused when the member leaves its view */
+    bool is_load_balanced; /* its client can use another member, so a minority refuses it */
+    bool is_resubmitted;   /* its points are from the former view of this member: see kap_replog_end_resubmission() */
+    bool is_looped;        /* a task has made its points from those of an earlier entry */
+    int64_t timeout_ns;    /* it is refused if it is not committed in this time; 0: never */
 
     struct kap_replog_write *next; /* This and the rest belong to the protocol. */
     int64_t arrived_at;
-    bool is_early;  /* This member had no sign then that it was cut off. */
-    uint64_t index; /* the log has it up to this entry; 0: it does not */
+    bool is_before_isolation; /* This member had no sign then that it was cut off. */
+    uint64_t index;           /* the log has it up to this entry; 0: it does not */
 };
 
 struct kap_replog_entry {
@@ -40,19 +41,19 @@ enum kap_replog_step {
 };
 
 struct kap_replog_reader {
-    void (*entry)(void *ctx, const struct kap_replog_entry *e);
-    void (*step)(void *ctx, enum kap_replog_step step);
+    void (*on_entry)(void *ctx, const struct kap_replog_entry *e);
+    void (*on_step)(void *ctx, enum kap_replog_step step);
     /* A write that is not committed may still be in the log, or reach it later. */
-    void (*answer)(void *ctx, struct kap_replog_write *w, bool is_committed);
-    void (*ticked)(void *ctx);                               /* after each kap_replog_tick(); may be NULL */
-    void (*response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
+    void (*on_write_done)(void *ctx, struct kap_replog_write *w, bool is_committed);
+    void (*on_tick)(void *ctx);                                 /* after each kap_replog_tick(); may be NULL */
+    void (*on_response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
     void *ctx;
     /* For the end of a partition; both may be NULL. On the winner's leader: its tasks will judge the points that a member brings
      * from after this position. 0: some tasks do not run. */
-    int64_t (*judges_after)(void *ctx);
+    int64_t (*evaluates_after)(void *ctx);
     /* On a loser: it brings its points after this position; INT64_MAX: none. 0: the winner, which has lacked `outside` members
      * for `apart_ns`, may not run all tasks. */
-    int64_t (*brings_after)(void *ctx, size_t outside, int64_t apart_ns);
+    int64_t (*resubmits_after)(void *ctx, size_t outside, int64_t partitioned_ns);
     const struct kap_clock *median_clock; /* of the members; may be NULL */
 };
 
@@ -60,7 +61,7 @@ struct kap_replog_reader {
 void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader *reader);
 /* This member has had input up to that position outside of the log. Later entries have higher ones. If it runs
  * tasks, a member without any joins its view. */
-void kap_replog_had_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks);
+void kap_replog_note_local_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks);
 /* After a start: the position of the latest points on this member's disk. Of members that start together, the one with the latest
  * points leads. Otherwise newer writes would overtake those that only it has. */
 void kap_replog_load_input(struct kap_replog *d, int64_t position_ns);
@@ -69,7 +70,7 @@ int64_t kap_replog_position(const struct kap_replog *d);
 void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w);
 /* A member that has had input apart from the view that it joins proposes those points again. Its other writes are newer, and wait
  * until this call, 2 s at most. */
-void kap_replog_resubmitted_all(struct kap_replog *d);
+void kap_replog_end_resubmission(struct kap_replog *d);
 void kap_replog_refuse_writes(struct kap_replog *d); /* all that wait for their answer */
 /* The reader has too many entries waiting. The leader then adds none, unless only this member is stuck. */
 void kap_replog_set_full(struct kap_replog *d, bool is_full);

@@ -7,57 +7,57 @@
 void kap_replog_add_handler(struct kap_replog_handlers *to, struct kap_str handler)
 {
     KAP_GROW(to->v, to->cap, to->n + 1);
-    to->v[to->n++] = handler_name(to->d, handler);
+    to->v[to->n++] = intern_handler(to->d, handler);
 }
 
-void kap_replog_hold_back(struct kap_replog_handlers *to)
+void kap_replog_mark_muted(struct kap_replog_handlers *to)
 {
-    to->held_back = true;
+    to->is_muted = true;
 }
 
-struct kap_buf *kap_replog_note(struct kap_replog_handlers *to)
+struct kap_buf *kap_replog_note_buffer(struct kap_replog_handlers *to)
 {
-    return to->d->view.role == LEADS && kap_replog_is_read(to->d) ? &to->note : NULL;
+    return to->d->view.role == ROLE_LEADER && kap_replog_is_replicated(to->d) ? &to->note : NULL;
 }
 
 struct kap_replog_key event_key(const struct kap_replog_event *ev)
 {
     const int64_t parts[] = { (int64_t)ev->source.hi, (int64_t)ev->source.lo, ev->time_ns, ev->level, ev->nth };
-    const XXH128_hash_t t = XXH3_128bits(parts, sizeof parts);
-    return (struct kap_replog_key){ t.high64, t.low64 };
+    const XXH128_hash_t hash = XXH3_128bits(parts, sizeof parts);
+    return (struct kap_replog_key){ hash.high64, hash.low64 };
 }
 
 /* ---- attempts ---- */
 
-enum { BACKLOG_PART = 256 };
+enum { BACKLOG_BATCH = 256 };
 
-static void add_due(struct due_queue *q, struct chain *c, uint64_t index, int64_t since)
+static void schedule_check(struct check_queue *q, struct alert_queue *aq, uint64_t index, int64_t scheduled_at)
 {
-    if (q->at > 1024 && q->at > q->n / 2) {
-        q->n -= q->at;
-        memmove(q->v, q->v + q->at, q->n * sizeof *q->v);
-        q->at = 0;
+    if (q->head > 1024 && q->head > q->n / 2) {
+        q->n -= q->head;
+        memmove(q->v, q->v + q->head, q->n * sizeof *q->v);
+        q->head = 0;
     }
     KAP_GROW(q->v, q->cap, q->n + 1);
-    q->v[q->n++] = (struct due){ index, c, since };
+    q->v[q->n++] = (struct scheduled_check){ index, aq, scheduled_at };
 }
 
-bool lead_deliver(struct kap_replog *d, struct target *t)
+bool lead_deliver(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    struct kap_replog_event *ev = &t->pending->ev;
-    if (!pending_decode(d, t->pending))
+    struct kap_replog_event *ev = &delivery->event->ev;
+    if (!pending_decode(d, delivery->event))
         return false;
-    target_start(d, t, 0);
-    ev->since_ns = t->pending->since;
-    ev->failed = t->failed;
-    d->io.deliver(d->io.ctx, ev, kap_str(t->handler));
+    delivery_start(d, delivery, 0);
+    ev->accepted_ns = delivery->event->accepted_at;
+    ev->failures = delivery->failures;
+    d->io.deliver(d->io.ctx, ev, kap_str(delivery->handler));
     return true;
 }
 
-static void end_pending_delivery(struct kap_replog *d, struct pending *e, const char *handler,
+static void end_pending_delivery(struct kap_replog *d, struct pending_event *e, const char *handler,
                                  enum kap_delivery_verdict verdict)
 {
-    struct chain *c = e->chain;
+    struct alert_queue *aq = e->alert_queue;
     const int64_t wall_ns = kap_clock_wall(d->config.clock);
     struct kap_buf *entry = log_begin_entry(d, LOG_DELIVERED);
     if (entry) {
@@ -67,26 +67,27 @@ static void end_pending_delivery(struct kap_replog *d, struct pending *e, const 
         put_word(entry, (uint64_t)wall_ns);
         log_end_entry(d);
     }
-    pending_delivered(d, e, handler, d->log.last, verdict, wall_ns);
-    if (c->queues) /* the next one has waited for missing members as long as this one */
-        add_due(&d->lead.next, c, d->log.last, d->now);
+    pending_end_delivery(d, e, handler, d->log.last, verdict, wall_ns);
+    if (aq->queues) /* the next one has waited for missing members as long as this one */
+        schedule_check(&d->lead.after_delivery, aq, d->log.last, d->now);
 }
 
 static void end_delivery(struct kap_replog *d, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict)
 {
-    struct pending *e = pending_find(d, key);
+    struct pending_event *e = pending_find(d, key);
     if (e)
         end_pending_delivery(d, e, handler, verdict);
 }
 
 /* An event for a renamed handler would overtake an older one that is still retried under the former name. */
-static bool waits_for_former_name(const struct kap_replog *d, const struct chain *c, const struct target *t)
+static bool waits_for_former_name(const struct kap_replog *d, const struct alert_queue *aq,
+                                  const struct pending_delivery *delivery)
 {
-    for (size_t i = 0; i < c->queues->n && d->io.succeeds; i++) {
-        const struct target *other = c->queues->v[i].first;
-        if (other && other->pending->index < t->pending->index &&
-            d->io.succeeds(d->io.ctx, chain_topic(c), kap_str(t->handler), kap_str(other->handler)))
+    for (size_t i = 0; i < aq->queues->n && d->io.is_successor; i++) {
+        const struct pending_delivery *other = aq->queues->v[i].first;
+        if (other && other->event->index < delivery->event->index &&
+            d->io.is_successor(d->io.ctx, alert_queue_topic(aq), kap_str(delivery->handler), kap_str(other->handler)))
             return true;
     }
     return false;
@@ -94,179 +95,183 @@ static bool waits_for_former_name(const struct kap_replog *d, const struct chain
 
 /* A delivery starts when the members have the event, and know that the previous delivery has ended. A new leader
  * then repeats only deliveries that were in progress. */
-static void begin_attempts(struct kap_replog *d, struct chain *c, int64_t wait_for_others_ns)
+static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t wait_for_others_ns)
 {
     bool is_early = false; /* members are missed since a moment ago */
-    for (size_t i = 0; c->queues && i < c->queues->n && !d->view.leaving; i++) {
-        struct target *t = c->queues->v[i].first;
-        if (!t || t->state != WAITS || (t->pending->index > d->lead.committed && has_rule(d, KAP_REPLOG_COMMIT)) ||
-            (c->delivered > d->lead.committed && has_rule(d, KAP_REPLOG_IN_ORDER)))
+    for (size_t i = 0; aq->queues && i < aq->queues->n && !d->view.is_leaving; i++) {
+        struct pending_delivery *delivery = aq->queues->v[i].first;
+        if (!delivery || delivery->state != DELIVERY_WAITING ||
+            (delivery->event->index > d->lead.committed_index && has_rule(d, KAP_REPLOG_COMMIT)) ||
+            (aq->delivered_index > d->lead.committed_index && has_rule(d, KAP_REPLOG_IN_ORDER)))
             continue;
-        if (d->now - t->since < wait_for_others_ns) {
+        if (d->now - delivery->waiting_since < wait_for_others_ns) {
             is_early = true;
             continue;
         }
-        if (t->settled) {
-            end_delivery(d, t->pending->ev.key, t->handler, KAP_DELIVERY_DROPPED);
+        if (delivery->is_sent_elsewhere) {
+            end_delivery(d, delivery->event->ev.key, delivery->handler, KAP_DELIVERY_DROPPED);
             return; /* the delivery's end makes this chain due again */
         }
-        if (!waits_for_former_name(d, c, t) && !route_elsewhere(d, t))
-            lead_deliver(d, t);
+        if (!waits_for_former_name(d, aq, delivery) && !route_delegate(d, delivery))
+            lead_deliver(d, delivery);
     }
     if (is_early)
-        add_due(&d->lead.due, c, d->log.last, d->now);
+        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
 }
 
 /* A member that has just joined and is still busy with its start, or that lags, is not waited for. */
-static void look_how_far(struct kap_replog *d)
+static void update_committed(struct kap_replog *d)
 {
-    const size_t most = d->config.redundancy ? d->config.redundancy : d->view.n;
-    d->lead.stable = d->lead.committed = d->log.last;
+    const size_t required = d->config.redundancy ? d->config.redundancy : d->view.n;
+    d->lead.stable_index = d->lead.committed_index = d->log.last;
     for (size_t i = 0; i < d->view.n; i++) {
-        struct peer *p = peer_of_process(d, d->view.members[i].process);
+        struct peer *p = peer_by_process(d, d->view.members[i].process);
         if (!p)
             continue;
-        const uint64_t index = last_entry_of(d, p);
+        const uint64_t index = peer_last_index(d, p);
         join_note_index(p, index);
-        d->lead.stable = KAP_MIN(d->lead.stable, index);
-        if (i < most && !p->join.admitted && !view_lags(d, p))
-            d->lead.committed = KAP_MIN(d->lead.committed, index);
+        d->lead.stable_index = KAP_MIN(d->lead.stable_index, index);
+        if (i < required && !p->join.admission_index && !view_is_peer_lagging(d, p))
+            d->lead.committed_index = KAP_MIN(d->lead.committed_index, index);
     }
 }
 
-static void begin_due(struct kap_replog *d, struct due_queue *q, enum kap_replog_rule rule, int64_t wait_for_others_ns,
-                      int64_t wait, size_t most)
+static void run_checks(struct kap_replog *d, struct check_queue *q, enum kap_replog_rule rule,
+                       int64_t wait_for_others_ns, int64_t min_age_ns, size_t limit)
 {
-    for (size_t n = 0; n < most && q->at < q->n && (q->v[q->at].index <= d->lead.committed || !has_rule(d, rule)) &&
-                       d->now - q->v[q->at].since >= wait;
+    for (size_t n = 0;
+         n < limit && q->head < q->n && (q->v[q->head].index <= d->lead.committed_index || !has_rule(d, rule)) &&
+         d->now - q->v[q->head].scheduled_at >= min_age_ns;
          n++)
-        begin_attempts(d, q->v[q->at++].chain, wait_for_others_ns);
+        begin_attempts(d, q->v[q->head++].alert_queue, wait_for_others_ns);
 }
 
-static bool has_due(const struct due_queue *q)
+static bool has_checks(const struct check_queue *q)
 {
-    return q->at < q->n;
+    return q->head < q->n;
 }
 
-bool lead_is_due(const struct kap_replog *d)
+bool lead_has_checks(const struct kap_replog *d)
 {
-    return has_due(&d->lead.due) || has_due(&d->lead.next) || has_due(&d->lead.backlog);
+    return has_checks(&d->lead.after_commit) || has_checks(&d->lead.after_delivery) || has_checks(&d->lead.backlog);
 }
 
-static void nothing_is_due(struct kap_replog *d)
+static void clear_checks(struct kap_replog *d)
 {
-    struct due_queue *const all[] = { &d->lead.due, &d->lead.next, &d->lead.backlog };
+    struct check_queue *const all[] = { &d->lead.after_commit, &d->lead.after_delivery, &d->lead.backlog };
     for (size_t i = 0; i < KAP_COUNT(all); i++)
-        all[i]->at = all[i]->n = 0;
+        all[i]->head = all[i]->n = 0;
 }
 
 int64_t lead_deadline(const struct kap_replog *d)
 {
-    const int64_t wait_for_others_ns = view_wait_ns(d);
-    if (d->view.role != LEADS || !has_due(&d->lead.backlog) || wait_for_others_ns == INT64_MAX)
+    const int64_t wait_for_others_ns = view_delivery_delay_ns(d);
+    if (d->view.role != ROLE_LEADER || !has_checks(&d->lead.backlog) || wait_for_others_ns == INT64_MAX)
         return INT64_MAX;
-    const struct due *first = &d->lead.backlog.v[d->lead.backlog.at];
-    return first->index <= d->lead.committed ? first->since + wait_for_others_ns : INT64_MAX;
+    const struct scheduled_check *first = &d->lead.backlog.v[d->lead.backlog.head];
+    return first->index <= d->lead.committed_index ? first->scheduled_at + wait_for_others_ns : INT64_MAX;
 }
 
 void lead_commit(struct kap_replog *d)
 {
-    if (d->view.role != LEADS)
+    if (d->view.role != ROLE_LEADER)
         return;
-    look_how_far(d);
-    log_trim(d, sync_needs_after(d, d->lead.stable));
-    if (!lead_is_due(d))
+    update_committed(d);
+    log_trim(d, sync_limit_trim(d, d->lead.stable_index));
+    if (!lead_has_checks(d))
         return;
-    const int64_t wait_for_others_ns = view_wait_ns(d);
+    const int64_t wait_for_others_ns = view_delivery_delay_ns(d);
     if (wait_for_others_ns == INT64_MAX)
         return;
-    begin_due(d, &d->lead.next, KAP_REPLOG_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
-    begin_due(d, &d->lead.due, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
-    begin_due(d, &d->lead.backlog, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_PART);
+    run_checks(d, &d->lead.after_delivery, KAP_REPLOG_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
+    run_checks(d, &d->lead.after_commit, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
+    run_checks(d, &d->lead.backlog, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_BATCH);
 }
 
-static bool is_elsewhere(const struct kap_replog *d, const struct target *t)
+static bool is_delegated(const struct kap_replog *d, const struct pending_delivery *delivery)
 {
-    return t->by && d->view.role == LEADS;
+    return delivery->peer_process && d->view.role == ROLE_LEADER;
 }
 
-bool lead_withdraw(struct kap_replog *d, struct target *t)
+bool lead_withdraw(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    if (t->state != UNDER_WAY || is_elsewhere(d, t) || !d->io.withdraw(d->io.ctx, &t->pending->ev, kap_str(t->handler)))
+    if (delivery->state != DELIVERY_IN_PROGRESS || is_delegated(d, delivery) ||
+        !d->io.withdraw(d->io.ctx, &delivery->event->ev, kap_str(delivery->handler)))
         return false;
-    target_stop(d, t);
+    delivery_stop(d, delivery);
     return true;
 }
 
-void lead_take_back(struct kap_replog *d, struct target *t)
+void lead_take_back(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    target_stop(d, t);
-    t->by = 0;
-    t->since = d->now;
-    add_due(&d->lead.due, t->pending->chain, d->log.last, d->now);
+    delivery_stop(d, delivery);
+    delivery->peer_process = 0;
+    delivery->waiting_since = d->now;
+    schedule_check(&d->lead.after_commit, delivery->event->alert_queue, d->log.last, d->now);
 }
 
 void lead_pause(struct kap_replog *d)
 {
-    for (struct pending *e = d->pending.oldest; e; e = e->next)
-        for (size_t i = 0; i < e->ntargets; i++)
-            lead_withdraw(d, &e->targets[i]);
+    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++)
+            lead_withdraw(d, &e->deliveries[i]);
 }
 
 void lead_split(struct kap_replog *d)
 {
-    for (struct pending *e = d->pending.under_way ? d->pending.oldest : NULL; e; e = e->next)
-        for (size_t i = 0; i < e->ntargets; i++) {
-            struct target *t = &e->targets[i];
-            if (lead_withdraw(d, t))
-                add_due(&d->lead.backlog, e->chain, d->log.last, d->now);
+    for (struct pending_event *e = d->pending.nin_progress ? d->pending.oldest : NULL; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++) {
+            struct pending_delivery *delivery = &e->deliveries[i];
+            if (lead_withdraw(d, delivery))
+                schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
             else
-                t->left_before = t->state == UNDER_WAY;
+                delivery->was_sent_before_view = delivery->state == DELIVERY_IN_PROGRESS;
         }
 }
 
 void lead_end(struct kap_replog *d)
 {
     lead_pause(d);
-    for (struct pending *e = d->pending.oldest; e; e = e->next)
-        for (size_t i = 0; i < e->ntargets; i++)
-            if (e->targets[i].state == UNDER_WAY) {
-                retraction_note_sent(d, &e->targets[i]);
-                target_stop(d, &e->targets[i]); /* the next leader learns its outcome */
+    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++)
+            if (e->deliveries[i].state == DELIVERY_IN_PROGRESS) {
+                retraction_note_sent(d, &e->deliveries[i]);
+                delivery_stop(d, &e->deliveries[i]); /* the next leader learns its outcome */
             }
-    nothing_is_due(d);
+    clear_checks(d);
 }
 
 static void note_late(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
 {
     KAP_GROW(d->lead.late, d->lead.late_cap, d->lead.nlate + 1);
-    d->lead.late[d->lead.nlate++] = (struct late){ key, handler, gave_up };
+    d->lead.late[d->lead.nlate++] = (struct late_result){ key, handler, gave_up };
 }
 
 void lead_begin(struct kap_replog *d)
 {
     d->stats.take_overs += d->stats.pending;
-    nothing_is_due(d);
-    for (struct pending *e = d->pending.oldest; e; e = e->next) {
+    clear_checks(d);
+    for (struct pending_event *e = d->pending.oldest; e; e = e->next) {
         /* after a start, events on the disk may be ahead of the stored position */
         e->index = KAP_MIN(e->index, d->log.last);
-        e->chain->delivered = KAP_MIN(e->chain->delivered, d->log.last);
-        for (size_t i = 0; i < e->ntargets; i++) {
-            e->targets[i].since = d->now;
-            e->targets[i].by = 0; /* a delivery that the former leader asked this member for is now its own */
+        e->alert_queue->delivered_index = KAP_MIN(e->alert_queue->delivered_index, d->log.last);
+        for (size_t i = 0; i < e->ndeliveries; i++) {
+            e->deliveries[i].waiting_since = d->now;
+            e->deliveries[i].peer_process =
+                0; /* a delivery that the former leader asked this member for is now its own */
         }
-        add_due(&d->lead.backlog, e->chain, d->log.last, d->now);
+        schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
     }
-    proposals_again(d);
-    lead_keep_late(d);
+    proposals_offer_again(d);
+    lead_save_late(d);
     for (size_t i = 0; i < d->lead.nlate; i++)
         end_delivery(d, d->lead.late[i].key, d->lead.late[i].handler,
-                     d->lead.late[i].gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
+                     d->lead.late[i].was_given_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     d->lead.nlate = 0;
 }
 
 /* A delivery ended after this member had stopped leading: the leader must know. */
-static void report_later(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
+static void report_late_result(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
 {
     struct peer *leader = view_leader(d);
     if (!has_rule(d, KAP_REPLOG_LATE_OUTCOME))
@@ -279,39 +284,39 @@ static void report_later(struct kap_replog *d, struct kap_replog_key key, const 
     put_key(&b, key);
     put_text(&b, kap_str(handler));
     put_number(&b, gave_up);
-    link_part(leader, PART_DELIVERED, kap_buf_str(&b));
+    link_add_part(leader, PART_DELIVERED, kap_buf_str(&b));
 }
 
-void lead_keep_late(struct kap_replog *d)
+void lead_save_late(struct kap_replog *d)
 {
-    for (struct pending *e = d->pending.oldest; e; e = e->next)
-        for (size_t i = 0; i < e->ntargets; i++)
-            if (e->targets[i].ended)
-                note_late(d, e->ev.key, e->targets[i].handler, e->targets[i].gave_up);
+    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++)
+            if (e->deliveries[i].has_ended)
+                note_late(d, e->ev.key, e->deliveries[i].handler, e->deliveries[i].was_given_up);
 }
 
 void lead_report_late(struct kap_replog *d)
 {
-    lead_keep_late(d);
+    lead_save_late(d);
     const size_t n = d->lead.nlate;
     d->lead.nlate = 0;
     for (size_t i = 0; i < n; i++)
-        report_later(d, d->lead.late[i].key, d->lead.late[i].handler, d->lead.late[i].gave_up);
+        report_late_result(d, d->lead.late[i].key, d->lead.late[i].handler, d->lead.late[i].was_given_up);
 }
 
 void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
-    const char *handler = handler_name(d, get_text(r));
+    const char *handler = intern_handler(d, get_text(r));
     const bool gave_up = get_number(r);
-    struct target *t = target_find(d, key, handler);
-    if (r->bad || !t || d->view.role != LEADS)
+    struct pending_delivery *delivery = delivery_find(d, key, handler);
+    if (r->bad || !delivery || d->view.role != ROLE_LEADER)
         return;
-    route_succeeded(d, from, t);
-    if (t->state == WAITS || is_elsewhere(d, t) || lead_withdraw(d, t))
+    route_note_peer_reached(d, from, delivery);
+    if (delivery->state == DELIVERY_WAITING || is_delegated(d, delivery) || lead_withdraw(d, delivery))
         end_delivery(d, key, handler, gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     else
-        t->settled = true;
+        delivery->is_sent_elsewhere = true;
 }
 
 static bool is_one_of(const char *name, const char *const *v, size_t n)
@@ -322,122 +327,125 @@ static bool is_one_of(const char *name, const char *const *v, size_t n)
     return false;
 }
 
-void lead_settled(struct kap_replog *d, struct pending *e, const char *const *but, size_t nbut)
+void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const char *const *but, size_t nbut)
 {
     const struct kap_replog_key key = e->ev.key;
     const char *names[HANDLERS_MAX];
     size_t n = 0;
-    for (size_t i = 0; i < e->ntargets; i++) {
-        struct target *t = &e->targets[i];
-        if (is_one_of(t->handler, but, nbut))
+    for (size_t i = 0; i < e->ndeliveries; i++) {
+        struct pending_delivery *delivery = &e->deliveries[i];
+        if (is_one_of(delivery->handler, but, nbut))
             continue;
-        lead_withdraw(d, t);
-        if (t->state == WAITS)
-            names[n++] = t->handler;
+        lead_withdraw(d, delivery);
+        if (delivery->state == DELIVERY_WAITING)
+            names[n++] = delivery->handler;
         else
-            t->settled = true;
+            delivery->is_sent_elsewhere = true;
     }
     for (size_t i = 0; i < n; i++)
         end_delivery(d, key, names[i], KAP_DELIVERY_DROPPED);
     d->stats.settled += n;
 }
 
-static struct target *first_target(const struct chain *c, const char *handler)
+static struct pending_delivery *first_delivery(const struct alert_queue *aq, const char *handler)
 {
-    for (size_t i = 0; c->queues && i < c->queues->n; i++)
-        if (c->queues->v[i].handler == handler)
-            return c->queues->v[i].first;
+    for (size_t i = 0; aq->queues && i < aq->queues->n; i++)
+        if (aq->queues->v[i].handler == handler)
+            return aq->queues->v[i].first;
     return NULL;
 }
 
-static bool knows_problem(const struct target *t)
+static bool has_sent_open_alert(const struct pending_delivery *delivery)
 {
-    return t->replaces ? t->knows_problem : t->pending->ev.again || t->pending->report.previous != 0;
+    return delivery->replaces_earlier ? delivery->was_alert_sent
+                                      : delivery->event->ev.is_repetition || delivery->event->report.previous != 0;
 }
 
-static bool is_needless(const struct target *t, enum kap_delivery_keeps keeps)
+static bool is_needless(const struct pending_delivery *delivery, enum kap_delivery_keeps keeps)
 {
-    return keeps == KAP_DELIVERY_KEEPS_INCIDENT && !t->pending->ev.again && t->pending->report.level == 0 &&
-           !knows_problem(t);
+    return keeps == KAP_DELIVERY_KEEPS_INCIDENT && !delivery->event->ev.is_repetition &&
+           delivery->event->report.level == 0 && !has_sent_open_alert(delivery);
 }
 
 /* After a failed attempt at the first event that is pending for the handler: drops earlier events if the handler is only
  * sent the newest one. An attempt that is running may still succeed; if it fails, this function is called again. */
-static void keep_newest(struct kap_replog *d, struct chain *c, const char *handler)
+static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char *handler)
 {
-    struct target *t = d->io.keeps ? first_target(c, handler) : NULL;
-    if (!t || !t->failed)
+    struct pending_delivery *delivery = d->io.keep_policy ? first_delivery(aq, handler) : NULL;
+    if (!delivery || !delivery->failures)
         return;
-    const enum kap_delivery_keeps keeps = d->io.keeps(d->io.ctx, chain_topic(c), chain_id(c), kap_str(handler));
-    while (t && keeps != KAP_DELIVERY_KEEPS_ALL && (t->next || is_needless(t, keeps))) {
-        if (t->state != WAITS && !lead_withdraw(d, t))
+    const enum kap_delivery_keeps keeps = d->io.keep_policy(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq),
+                                                            kap_str(handler));
+    while (delivery && keeps != KAP_DELIVERY_KEEPS_ALL && (delivery->next || is_needless(delivery, keeps))) {
+        if (delivery->state != DELIVERY_WAITING && !lead_withdraw(d, delivery))
             return;
-        if (t->next) {
-            t->next->failed = KAP_MAX(t->failed, t->next->failed); /* its attempts continue those at this event */
-            t->next->knows_problem = knows_problem(t);
-            t->next->replaces = true;
+        if (delivery->next) {
+            delivery->next->failures = KAP_MAX(
+                delivery->failures, delivery->next->failures); /* its attempts continue those at this event */
+            delivery->next->was_alert_sent = has_sent_open_alert(delivery);
+            delivery->next->replaces_earlier = true;
         }
-        end_pending_delivery(d, t->pending, handler, KAP_DELIVERY_DROPPED);
-        t = first_target(c, handler);
+        end_pending_delivery(d, delivery->event, handler, KAP_DELIVERY_DROPPED);
+        delivery = first_delivery(aq, handler);
     }
 }
 
-static void failed(struct kap_replog *d, struct target *t, bool is_unreached)
+static void handle_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached)
 {
-    struct chain *c = t->pending->chain;
-    const char *handler = t->handler;
-    t->failed++;
-    store_through(d, t->pending); /* it will wait; and the driver learns the end of stored events only */
-    if (d->view.role == LEADS && !d->view.leaving && !t->settled)
-        keep_newest(d, c, handler);
-    if (first_target(c, handler) != t)
+    struct alert_queue *aq = delivery->event->alert_queue;
+    const char *handler = delivery->handler;
+    delivery->failures++;
+    store_through(d, delivery->event); /* it will wait; and the driver learns the end of stored events only */
+    if (d->view.role == ROLE_LEADER && !d->view.is_leaving && !delivery->is_sent_elsewhere)
+        keep_newest(d, aq, handler);
+    if (first_delivery(aq, handler) != delivery)
         return; /* it was dropped */
-    if (d->view.role != LEADS)
-        route_give_back(d, t);
-    else if (!d->view.leaving && !t->settled)
-        route_failed(d, t, is_unreached);
-    else if (lead_withdraw(d, t))
-        add_due(&d->lead.due, t->pending->chain, d->log.last, d->now);
+    if (d->view.role != ROLE_LEADER)
+        route_return_to_leader(d, delivery);
+    else if (!d->view.is_leaving && !delivery->is_sent_elsewhere)
+        route_note_failure(d, delivery, is_unreached);
+    else if (lead_withdraw(d, delivery))
+        schedule_check(&d->lead.after_commit, delivery->event->alert_queue, d->log.last, d->now);
 }
 
-bool lead_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
-                  enum kap_delivery_verdict verdict)
+bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
+                         enum kap_delivery_verdict verdict)
 {
-    struct target *t = target_find(d, key, handler);
-    if (t && t->state != UNDER_WAY)
-        t = NULL;
+    struct pending_delivery *delivery = delivery_find(d, key, handler);
+    if (delivery && delivery->state != DELIVERY_IN_PROGRESS)
+        delivery = NULL;
     if (verdict == KAP_DELIVERY_FAILED || verdict == KAP_DELIVERY_UNREACHED) {
         d->stats.failed++;
-        if (t)
-            failed(d, t, verdict == KAP_DELIVERY_UNREACHED);
-        return t != NULL;
+        if (delivery)
+            handle_failure(d, delivery, verdict == KAP_DELIVERY_UNREACHED);
+        return delivery != NULL;
     }
-    if (t && d->view.role == LEADS)
-        route_worked(d, t);
+    if (delivery && d->view.role == ROLE_LEADER)
+        route_note_reached(d, delivery);
     *(verdict == KAP_DELIVERY_SENT ? &d->stats.delivered : &d->stats.gave_up) += 1;
-    if (t && d->view.role == LEADS) {
-        end_pending_delivery(d, t->pending, handler, verdict);
+    if (delivery && d->view.role == ROLE_LEADER) {
+        end_pending_delivery(d, delivery->event, handler, verdict);
     } else {
-        if (t) {
-            t->ended = true;
-            t->gave_up = verdict == KAP_DELIVERY_GAVE_UP;
+        if (delivery) {
+            delivery->has_ended = true;
+            delivery->was_given_up = verdict == KAP_DELIVERY_GAVE_UP;
         }
-        report_later(d, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
+        report_late_result(d, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
     }
-    return t != NULL;
+    return delivery != NULL;
 }
 
 /* ---- events ---- */
 
-static void name_event(const struct kap_replog *d, const struct record *r, struct kap_replog_event *ev,
-                       const struct report *report)
+static void assign_key(const struct kap_replog *d, const struct source_record *r, struct kap_replog_event *ev,
+                       const struct event_report *report)
 {
     ev->nth = record_nth(r, report, ev->time_ns);
     while (pending_find(d, ev->key = event_key(ev)))
         ev->nth++;
 }
 
-static void write_event(struct kap_replog *d, const struct kap_replog_event *ev, const struct report *report,
+static void write_event(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                         uint64_t from, uint64_t serial)
 {
     struct kap_buf *entry = log_begin_entry(d, LOG_EVENT);
@@ -454,192 +462,194 @@ static void write_event(struct kap_replog *d, const struct kap_replog_event *ev,
 }
 
 /* For an event of a joining member that was delivered to some handlers there. */
-static void keep_only(struct kap_replog *d)
+static void restrict_handlers(struct kap_replog *d)
 {
     size_t n = 0;
     for (size_t i = 0; i < d->named.n; i++)
-        if (is_one_of(d->named.v[i], d->lead.only, d->lead.nonly))
+        if (is_one_of(d->named.v[i], d->lead.only_handlers, d->lead.nonly))
             d->named.v[n++] = d->named.v[i];
     d->named.n = n;
 }
 
 /* The driver says which handlers get the event, and whether a silence holds it back. */
-static void decide(struct kap_replog *d, struct kap_replog_event *ev)
+static void decide_handlers(struct kap_replog *d, struct kap_replog_event *ev)
 {
     d->named.n = 0;
-    d->named.held_back = ev->is_decided = ev->held_back = false;
+    d->named.is_muted = ev->is_decided = ev->is_muted = false;
     kap_buf_reset(&d->named.note);
-    ev->form = d->io.accept(d->io.ctx, ev, &d->named);
+    ev->decoded = d->io.accept(d->io.ctx, ev, &d->named);
     ev->note = kap_buf_str(&d->named.note);
     ev->is_decided = true;
-    ev->held_back = d->named.held_back;
+    ev->is_muted = d->named.is_muted;
 }
 
-void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct report *report,
+void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct event_report *report,
                  uint64_t from, uint64_t serial)
 {
-    struct chain *c = chain_of(d, ev->topic, ev->id);
-    struct report accepted = *report;
+    struct alert_queue *aq = alert_queue_get(d, ev->topic, ev->id);
+    struct event_report accepted = *report;
     accepted.ordinal = KAP_MAX(s->record.total + 1, report->ordinal);
-    name_event(d, &s->record, ev, &accepted);
-    if (!ev->blob.n) {
-        kap_buf_reset(&d->blob);
-        d->io.encode(d->io.ctx, ev, &d->blob);
-        ev->blob = kap_buf_str(&d->blob);
+    assign_key(d, &s->record, ev, &accepted);
+    if (!ev->encoded.n) {
+        kap_buf_reset(&d->scratch);
+        d->io.encode(d->io.ctx, ev, &d->scratch);
+        ev->encoded = kap_buf_str(&d->scratch);
     }
     ev->index = d->log.last + 1;
-    decide(d, ev);
-    if (d->lead.only)
-        keep_only(d);
-    ev->topic = chain_topic(c); /* the form may have been replaced */
-    ev->id = chain_id(c);
+    decide_handlers(d, ev);
+    if (d->lead.only_handlers)
+        restrict_handlers(d);
+    ev->topic = alert_queue_topic(aq); /* the form may have been replaced */
+    ev->id = alert_queue_id(aq);
     write_event(d, ev, &accepted, from, serial);
     record_accept(&s->record, &accepted, d->log.last);
-    sources_note_end(d, ev, &accepted, d->log.last);
-    chain_changed(d, c, d->log.last, (struct latest){ ev->time_ns, accepted.at });
-    c->held_back = ev->held_back;
-    const bool has_earlier = c->queues;
-    if (pending_add(d, c, ev, &accepted, d->log.last, d->named.v, d->named.n))
-        add_due(&d->lead.due, c, d->log.last, d->now);
+    sources_note_recovery(d, ev, &accepted, d->log.last);
+    alert_queue_note_change(d, aq, d->log.last, (struct latest_event_state){ ev->time_ns, accepted.output_id });
+    aq->is_muted = ev->is_muted;
+    const bool has_earlier = aq->queues;
+    if (pending_add(d, aq, ev, &accepted, d->log.last, d->named.v, d->named.n))
+        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
     for (size_t i = 0; i < d->named.n && has_earlier; i++)
-        keep_newest(d, c, d->named.v[i]);
+        keep_newest(d, aq, d->named.v[i]);
     d->stats.counted++;
 }
 
-void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct report *report,
-                     const char *const *handlers, size_t n)
+void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_event *ev,
+                     const struct event_report *report, const char *const *handlers, size_t n)
 {
-    d->lead.only = handlers;
+    d->lead.only_handlers = handlers;
     d->lead.nonly = n;
     lead_accept(d, s, ev, report, 0, 0);
-    d->lead.only = NULL;
+    d->lead.only_handlers = NULL;
 }
 
 /* Whether the handler is going to be sent the state of the chain, or a later event. */
-static bool is_latest_pending(const struct chain *c, const char *handler)
+static bool is_latest_pending(const struct alert_queue *aq, const char *handler)
 {
-    const struct target *t = first_target(c, handler);
-    while (t && t->next)
-        t = t->next;
-    if (!t)
+    const struct pending_delivery *delivery = first_delivery(aq, handler);
+    while (delivery && delivery->next)
+        delivery = delivery->next;
+    if (!delivery)
         return false;
-    const struct pending *last = t->pending;
-    return last->ev.again ? last->ev.time_ns >= c->time_ns : !output_is_before(last->report.at, c->output);
+    const struct pending_event *last = delivery->event;
+    return last->ev.is_repetition ? last->ev.time_ns >= aq->time_ns
+                                  : !output_is_before(last->report.output_id, aq->output_id);
 }
 
 /* Gives an event that repeats the state of its chain a key of its own, and its binary form in `blob`. */
-static void name_repetition(struct kap_replog *d, const struct chain *c, struct kap_replog_event *ev,
-                            struct kap_buf *blob)
+static void prepare_repetition(struct kap_replog *d, const struct alert_queue *aq, struct kap_replog_event *ev,
+                               struct kap_buf *encoded)
 {
     ev->source = (struct kap_replog_key){ kap_random_u64(&d->random), kap_random_u64(&d->random) };
-    ev->topic = chain_topic(c);
-    ev->id = chain_id(c);
-    ev->time_ns = c->time_ns;
-    ev->again = true;
+    ev->topic = alert_queue_topic(aq);
+    ev->id = alert_queue_id(aq);
+    ev->time_ns = aq->time_ns;
+    ev->is_repetition = true;
     ev->key = event_key(ev);
-    d->io.encode(d->io.ctx, ev, blob);
-    ev->blob = kap_buf_str(blob);
+    d->io.encode(d->io.ctx, ev, encoded);
+    ev->encoded = kap_buf_str(encoded);
 }
 
 /* For the handlers in d->named. */
-static void accept_repetition(struct kap_replog *d, struct chain *c, const struct kap_replog_event *ev)
+static void accept_repetition(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev)
 {
-    const struct report report = { .at = { c->time_ns, 1 }, .level = ev->level };
+    const struct event_report report = { .output_id = { aq->time_ns, 1 }, .level = ev->level };
     write_event(d, ev, &report, 0, 0);
-    chain_changed(d, c, d->log.last, chain_latest(c));
-    c->held_back = ev->held_back;
-    if (pending_new(d, c, ev, &report, d->log.last, d->named.v, d->named.n))
-        add_due(&d->lead.due, c, d->log.last, d->now);
+    alert_queue_note_change(d, aq, d->log.last, alert_queue_latest(aq));
+    aq->is_muted = ev->is_muted;
+    if (pending_new(d, aq, ev, &report, d->log.last, d->named.v, d->named.n))
+        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
     d->stats.repeated += d->named.n > 0;
 }
 
 /* Two members delivered events of this ID independently, so it is not known which one arrived last. The newest is
  * delivered once more to handlers without a pending event. */
-void lead_repeat(struct kap_replog *d, struct chain *c)
+void lead_repeat(struct kap_replog *d, struct alert_queue *aq)
 {
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    struct kap_replog_event ev = { .form = d->io.latest(d->io.ctx, chain_topic(c), chain_id(c)) };
-    if (!ev.form)
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    struct kap_replog_event ev = { .decoded = d->io.latest_event(d->io.ctx, alert_queue_topic(aq),
+                                                                 alert_queue_id(aq)) };
+    if (!ev.decoded)
         return;
-    name_repetition(d, c, &ev, &blob);
-    decide(d, &ev);
+    prepare_repetition(d, aq, &ev, &encoded);
+    decide_handlers(d, &ev);
     size_t n = 0;
     for (size_t i = 0; i < d->named.n; i++)
-        if (!is_latest_pending(c, d->named.v[i]))
+        if (!is_latest_pending(aq, d->named.v[i]))
             d->named.v[n++] = d->named.v[i];
     d->named.n = n;
-    if (n > 0 || ev.held_back || ev.note.n)
-        accept_repetition(d, c, &ev);
-    else if (ev.form)
-        d->io.release(d->io.ctx, ev.form);
+    if (n > 0 || ev.is_muted || ev.note.n)
+        accept_repetition(d, aq, &ev);
+    else if (ev.decoded)
+        d->io.release(d->io.ctx, ev.decoded);
 }
 
 void lead_notify(struct kap_replog *d, const struct kap_replog_event *given, const struct kap_str *handlers, size_t n)
 {
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    struct chain *c = chain_of(d, given->topic, given->id);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    struct alert_queue *aq = alert_queue_get(d, given->topic, given->id);
     struct kap_replog_event ev = *given;
     ev.is_decided = true;
-    name_repetition(d, c, &ev, &blob);
+    prepare_repetition(d, aq, &ev, &encoded);
     d->named.n = 0;
     for (size_t i = 0; i < n; i++)
         kap_replog_add_handler(&d->named, handlers[i]);
-    accept_repetition(d, c, &ev);
+    accept_repetition(d, aq, &ev);
 }
 
-void lead_log_state(struct kap_replog *d, struct chain *c, struct latest latest)
+void lead_log_state(struct kap_replog *d, struct alert_queue *aq, struct latest_event_state latest)
 {
-    const bool held_back = c->held_back && latest.time_ns == c->time_ns;
+    const bool is_muted = aq->is_muted && latest.time_ns == aq->time_ns;
     struct kap_buf *entry = log_begin_entry(d, LOG_STATE);
     if (entry) {
-        kap_buf_reset(&d->blob);
-        (void)d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob);
-        put_text(entry, chain_topic(c));
-        put_text(entry, chain_id(c));
+        kap_buf_reset(&d->scratch);
+        (void)d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch);
+        put_text(entry, alert_queue_topic(aq));
+        put_text(entry, alert_queue_id(aq));
         put_latest(entry, latest);
-        put_text(entry, kap_buf_str(&d->blob));
+        put_text(entry, kap_buf_str(&d->scratch));
         log_end_entry(d);
     }
-    chain_changed(d, c, d->log.last, latest);
-    c->held_back = held_back;
+    alert_queue_note_change(d, aq, d->log.last, latest);
+    aq->is_muted = is_muted;
 }
 
 /* A member that was suspended while its task was changed reads its backlog with the old script. Another member has got these
  * points meanwhile. The time of the chain spares most offers the lookup of their state. */
 static bool is_superseded(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
-    const struct chain *c = chain_find(d, ev->topic, ev->id);
-    return c && c->time_ns >= ev->time_ns && d->io.is_superseded && d->io.is_superseded(d->io.ctx, ev, false);
+    const struct alert_queue *aq = alert_queue_find(d, ev->topic, ev->id);
+    return aq && aq->time_ns >= ev->time_ns && d->io.is_superseded && d->io.is_superseded(d->io.ctx, ev, false);
 }
 
 void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     const uint64_t serial = get_number(r);
     struct kap_replog_event ev;
-    struct report report;
+    struct event_report report;
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
     ev.note = get_text(r);
-    if (r->bad || d->view.role != LEADS || report.at.n == 0)
+    if (r->bad || d->view.role != ROLE_LEADER || report.output_id.n == 0)
         return;
     if (view < d->view.leads_from)
         return; /* this member did not lead then: all events are offered again, in their order */
-    struct source *s = source_of(d, ev.source);
-    if (source_knows(d, s, &ev, &report) || is_superseded(d, &ev)) {
+    struct source *s = source_get(d, ev.source);
+    if (source_is_event_old(d, s, &ev, &report) || is_superseded(d, &ev)) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         put_number(&b, serial);
         put_key(&b, ev.source);
-        link_part(from, PART_OLD, kap_buf_str(&b));
+        link_add_part(from, PART_OFFER_REJECTED, kap_buf_str(&b));
         return;
     }
     lead_accept(d, s, &ev, &report, from->contact.process, serial);
-    proposals_settle(d, s);
+    proposals_resolve(d, s);
 }
 
 void lead_done(struct kap_replog *d)
 {
-    kap_free(d->lead.due.v);
-    kap_free(d->lead.next.v);
+    kap_free(d->lead.after_commit.v);
+    kap_free(d->lead.after_delivery.v);
     kap_free(d->lead.backlog.v);
     kap_free(d->lead.late);
 }

@@ -2,11 +2,11 @@
 
 enum {
     HAS_GAP = 1,
-    LEAVES = 2,
-    INCOMPLETE = 4,
-    AWAITS = 8,
+    IS_READY_TO_LEAVE = 2,
+    IS_INCOMPLETE = 4,
+    AWAITS_COMMIT = 8,
     IS_FULL = 16,
-    BRINGS = 32,
+    IS_RESUBMITTING = 32,
     HAS_WEIGHT = 64,
     WEIGHT_IS_LONG = 128,
     WEIGHT_SHIFT = 16, /* The points share the number of the flags. */
@@ -17,7 +17,7 @@ enum {
 #define STALL_NS (250 * KAP_MS) /* an answer that is late by this much.. */
 #define OVERDUE_NS KAP_S        /* nothing was acknowledged for this long although the other member is heard */
 
-struct peer *peer_named(struct kap_replog *d, struct kap_str id)
+struct peer *peer_by_id(struct kap_replog *d, struct kap_str id)
 {
     for (size_t i = 0; i < d->npeers; i++)
         if (kap_str_is(id, d->peers[i].id))
@@ -25,7 +25,7 @@ struct peer *peer_named(struct kap_replog *d, struct kap_str id)
     return NULL;
 }
 
-struct peer *peer_of_process(struct kap_replog *d, uint64_t process)
+struct peer *peer_by_process(struct kap_replog *d, uint64_t process)
 {
     for (size_t i = 0; i < d->npeers && process; i++)
         if (d->peers[i].contact.process == process)
@@ -34,25 +34,25 @@ struct peer *peer_of_process(struct kap_replog *d, uint64_t process)
 }
 
 /* Completes the packet that parts are added to. */
-static void seal(struct link *l)
+static void seal_packet(struct link *l)
 {
     struct packet *packet = kap_alloc(sizeof *packet + l->out.n);
     *packet = (struct packet){ .number = ++l->number, .n = l->out.n };
     memcpy(packet->bytes, l->out.p, l->out.n);
     *l->last = packet;
     l->last = &packet->next;
-    l->waits += packet->n;
+    l->unacked_bytes += packet->n;
     if (!l->unsent)
         l->unsent = packet;
     kap_buf_reset(&l->out);
 }
 
-void link_part(struct peer *p, enum part part, struct kap_str bytes)
+void link_add_part(struct peer *p, enum part part, struct kap_str bytes)
 {
     kap_buf_addc(&p->link.out, (char)part);
     put_text(&p->link.out, bytes);
     if (p->link.out.n >= PACKET_BYTES)
-        seal(&p->link);
+        seal_packet(&p->link);
 }
 
 static void drop_packet(struct link *l)
@@ -61,8 +61,8 @@ static void drop_packet(struct link *l)
     if (l->unsent == packet)
         l->unsent = packet->next;
     else
-        l->in_flight -= packet->n;
-    l->waits -= packet->n;
+        l->in_flight_bytes -= packet->n;
+    l->unacked_bytes -= packet->n;
     l->first = packet->next;
     if (!l->first)
         l->last = &l->first;
@@ -92,7 +92,7 @@ static uint64_t pack_weight(struct weight w)
     return (w.is_known ? HAS_WEIGHT : 0) | (w.is_long ? WEIGHT_IS_LONG : 0) | w.points << WEIGHT_SHIFT;
 }
 
-static void put_head(const struct kap_replog *d, const struct peer *p, uint64_t number, struct kap_buf *b)
+static void put_header(const struct kap_replog *d, const struct peer *p, uint64_t number, struct kap_buf *b)
 {
     kap_buf_addc(b, MESSAGE_DIRECT);
     put_word(b, d->process);
@@ -101,62 +101,63 @@ static void put_head(const struct kap_replog *d, const struct peer *p, uint64_t 
     put_number(b, number);
     put_number(b, p->link.in_stream);
     put_number(b, p->link.in_number);
-    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) |
-                      (d->log.incomplete ? INCOMPLETE : 0) | (d->input.first ? AWAITS : 0) |
-                      (d->input.full_at ? IS_FULL : 0) | (input_brings(d) ? BRINGS : 0) | pack_weight(d->weight.shown));
+    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(d) ? IS_READY_TO_LEAVE : 0) |
+                      (d->log.is_incomplete ? IS_INCOMPLETE : 0) | (d->input.first ? AWAITS_COMMIT : 0) |
+                      (d->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(d) ? IS_RESUBMITTING : 0) |
+                      pack_weight(d->weight.reported));
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
     put_number(b, d->log.last);
-    put_number(b, d->lead.stable);
-    put_number(b, d->input.committed);
-    put_number(b, d->input.fed);
-    put_signed(b, d->view.role == OUTSIDE ? d->input.latest_ns : 0);
+    put_number(b, d->lead.stable_index);
+    put_number(b, d->input.committed_index);
+    put_number(b, d->input.data_seconds);
+    put_signed(b, d->view.role == ROLE_OUTSIDE ? d->input.latest_points_ns : 0);
     put_number(b, view_size(d));
     put_number(b, (uint64_t)d->now);
     put_number(b, p->contact.clock);
-    relay_put_hears(d, b);
+    relay_put_reached(d, b);
 }
 
-static void transmit_by(struct kap_replog *d, struct peer *p, const struct packet *packet, bool was_sent)
+static void transmit_message(struct kap_replog *d, struct peer *p, const struct packet *packet, bool was_sent)
 {
-    kap_buf_reset(&d->text);
-    put_head(d, p, packet ? packet->number : 0, &d->text);
+    kap_buf_reset(&d->message_scratch);
+    put_header(d, p, packet ? packet->number : 0, &d->message_scratch);
     if (packet)
-        kap_buf_addn(&d->text, packet->bytes, packet->n);
+        kap_buf_addn(&d->message_scratch, packet->bytes, packet->n);
     p->link.sent_at = d->now;
     if (packet)
         p->link.packet_sent_at = d->now;
-    p->link.due = false;
-    relay_send(d, p, kap_buf_str(&d->text), was_sent);
+    p->link.is_header_due = false;
+    relay_send(d, p, kap_buf_str(&d->message_scratch), was_sent);
 }
 
 static void transmit(struct kap_replog *d, struct peer *p, const struct packet *packet)
 {
-    transmit_by(d, p, packet, false);
+    transmit_message(d, p, packet, false);
 }
 
 static int64_t stalls_at(const struct peer *p)
 {
-    return p->link.in_flight
-               ? KAP_MAX(p->link.resent_at + 2 * p->contact.trip_ns + STALL_NS, p->relay.stalled_at + OVERDUE_NS)
+    return p->link.in_flight_bytes
+               ? KAP_MAX(p->link.resent_at + 2 * p->contact.min_rtt_ns + STALL_NS, p->relay.stalled_at + OVERDUE_NS)
                : INT64_MAX;
 }
 
 /* A connection that loses packets stalls until the system has sent them again. Meanwhile the messages go through a
  * third member. */
-static void go_around(struct kap_replog *d, struct peer *p)
+static void resend_by_relay(struct kap_replog *d, struct peer *p)
 {
     size_t bytes = 0;
     relay_note_stall(d, p);
     for (const struct packet *packet = p->link.first; packet != p->link.unsent && bytes < PACKET_BYTES;
          packet = packet->next) {
-        transmit_by(d, p, packet, true);
+        transmit_message(d, p, packet, true);
         bytes += packet->n;
     }
 }
 
-static void resend(struct kap_replog *d, struct peer *p)
+static void resend_packets(struct kap_replog *d, struct peer *p)
 {
     p->link.resent_at = d->now;
     const struct packet *first = has_rule(d, KAP_REPLOG_RESEND) ? p->link.first : p->link.unsent;
@@ -164,73 +165,75 @@ static void resend(struct kap_replog *d, struct peer *p)
         transmit(d, p, packet);
 }
 
-static void flush_one(struct kap_replog *d, struct peer *p)
+static void flush_peer(struct kap_replog *d, struct peer *p)
 {
     struct link *l = &p->link;
     if (l->out.n && p->contact.process)
-        seal(l);
-    if (!l->in_flight)
+        seal_packet(l);
+    if (!l->in_flight_bytes)
         l->resent_at = d->now;
-    while (l->unsent && p->contact.process && l->in_flight < WINDOW_BYTES) {
+    while (l->unsent && p->contact.process && l->in_flight_bytes < WINDOW_BYTES) {
         const struct packet *packet = l->unsent;
         l->unsent = packet->next;
-        l->in_flight += packet->n;
+        l->in_flight_bytes += packet->n;
         transmit(d, p, packet);
     }
-    if (l->due)
+    if (l->is_header_due)
         transmit(d, p, NULL);
 }
 
-void link_greet(struct peer *p)
+void link_schedule_header(struct peer *p)
 {
-    p->link.due = true;
+    p->link.is_header_due = true;
 }
 
 void link_flush(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].listed)
-            flush_one(d, &d->peers[i]);
+        if (d->peers[i].is_listed)
+            flush_peer(d, &d->peers[i]);
 }
 
 /* The longest time without a message to it. A member that holds its writes soon continues alone, so it must not wait for a heartbeat
  * when its connection is back. */
-static int64_t pace_of(const struct kap_replog *d, const struct peer *p)
+static int64_t heartbeat_interval(const struct kap_replog *d, const struct peer *p)
 {
-    const bool may_continue_alone = d->input.unsure_at && view_has(d, p->contact.process);
-    return d->view.role == OUTSIDE || view_misses(d, p) || may_continue_alone ? KAP_AWAIT_STATE_NS : KAP_HEARTBEAT_NS;
+    const bool may_continue_alone = d->input.isolated_since && view_has(d, p->contact.process);
+    return d->view.role == ROLE_OUTSIDE || view_is_peer_missing(d, p) || may_continue_alone ? KAP_FAST_HEARTBEAT_NS
+                                                                                            : KAP_HEARTBEAT_NS;
 }
 
 void link_tick(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
-        if (p->link.in_flight && d->now - p->link.resent_at >= KAP_MAX(p->contact.late_ns, OVERDUE_NS) &&
-            p->contact.heard_at > p->link.resent_at)
-            resend(d, p);
+        if (p->link.in_flight_bytes && d->now - p->link.resent_at >= KAP_MAX(p->contact.last_rtt_ns, OVERDUE_NS) &&
+            p->contact.received_at > p->link.resent_at)
+            resend_packets(d, p);
         else if (d->now >= stalls_at(p))
-            go_around(d, p);
-        if (d->now - p->link.sent_at >= pace_of(d, p))
-            p->link.due = true;
+            resend_by_relay(d, p);
+        if (d->now - p->link.sent_at >= heartbeat_interval(d, p))
+            p->link.is_header_due = true;
     }
 }
 
 static bool has_to_send(const struct peer *p)
 {
-    return p->link.due ||
-           (p->contact.process && (p->link.out.n || (p->link.unsent && p->link.in_flight < WINDOW_BYTES)));
+    return p->link.is_header_due ||
+           (p->contact.process && (p->link.out.n || (p->link.unsent && p->link.in_flight_bytes < WINDOW_BYTES)));
 }
 
-bool link_has_room(const struct peer *p)
+bool link_has_capacity(const struct peer *p)
 {
-    return p->link.waits < WINDOW_BYTES;
+    return p->link.unacked_bytes < WINDOW_BYTES;
 }
 
 bool link_is_busy(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (p->listed && p->contact.process && d->now - p->contact.heard_at < KAP_S && (p->link.first || p->link.out.n))
+        if (p->is_listed && p->contact.process && d->now - p->contact.received_at < KAP_S &&
+            (p->link.first || p->link.out.n))
             return true;
     }
     return false;
@@ -241,21 +244,22 @@ int64_t link_deadline(const struct kap_replog *d)
     int64_t at = INT64_MAX;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (p->listed)
-            at = KAP_MIN(at, has_to_send(p) ? d->now : KAP_MIN(p->link.sent_at + pace_of(d, p), stalls_at(p)));
+        if (p->is_listed)
+            at = KAP_MIN(at,
+                         has_to_send(p) ? d->now : KAP_MIN(p->link.sent_at + heartbeat_interval(d, p), stalls_at(p)));
     }
     return at;
 }
 
 /* ---- receiving ---- */
 
-struct head {
+struct header {
     uint64_t from, to, stream, number, in_stream, in_number, flags;
     struct status status;
     uint64_t stable, committed, clock, echo;
 };
 
-static bool get_head(struct reader *r, struct head *h)
+static bool get_header(struct reader *r, struct header *h)
 {
     get_number(r); /* the kind of message */
     h->from = get_word(r);
@@ -266,51 +270,52 @@ static bool get_head(struct reader *r, struct head *h)
     h->in_number = get_number(r);
     h->flags = get_number(r);
     const uint64_t role = get_number(r);
-    h->status.role = role <= LEADS ? (enum role)role : OUTSIDE;
-    h->status.number = get_number(r);
+    h->status.role = role <= ROLE_LEADER ? (enum role)role : ROLE_OUTSIDE;
+    h->status.view_number = get_number(r);
     h->status.leader = get_word(r);
     h->status.is_known = true;
-    h->status.index = get_number(r);
+    h->status.last_index = get_number(r);
     h->stable = get_number(r);
     h->committed = get_number(r);
-    h->status.fed = get_number(r);
-    h->status.latest_ns = get_signed(r);
+    h->status.data_seconds = get_number(r);
+    h->status.latest_points_ns = get_signed(r);
     h->status.weight = (struct weight){ h->flags >> WEIGHT_SHIFT, h->flags & HAS_WEIGHT, h->flags & WEIGHT_IS_LONG };
-    h->status.awaits = h->flags & AWAITS;
+    h->status.awaits_commit = h->flags & AWAITS_COMMIT;
     h->status.is_full = h->flags & IS_FULL;
-    h->status.brings = h->flags & BRINGS;
-    h->status.size = (size_t)get_number(r);
-    h->status.leaves = h->flags & LEAVES;
-    h->status.incomplete = h->flags & INCOMPLETE;
+    h->status.is_resubmitting = h->flags & IS_RESUBMITTING;
+    h->status.view_size = (size_t)get_number(r);
+    h->status.is_ready_to_leave = h->flags & IS_READY_TO_LEAVE;
+    h->status.is_incomplete = h->flags & IS_INCOMPLETE;
     h->clock = get_number(r);
     h->echo = get_number(r);
     return !r->bad && h->from;
 }
 
-static void acknowledged(struct kap_replog *d, struct peer *p, const struct head *h)
+static void apply_acknowledgement(struct kap_replog *d, struct peer *p, const struct header *h)
 {
     struct link *l = &p->link;
     if (h->in_stream != l->stream)
         return;
-    const bool some = l->first != l->unsent && l->first->number <= h->in_number;
+    const bool has_progress = l->first != l->unsent && l->first->number <= h->in_number;
     while (l->first != l->unsent && l->first->number <= h->in_number)
         drop_packet(l);
-    if (some)
+    if (has_progress)
         l->resent_at = d->now;
     const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS; /* as after a new connection */
-    const bool has_gap = !some && h->flags & HAS_GAP && d->now - l->resent_at >= KAP_MAX(p->contact.late_ns, RESEND_NS);
-    if (l->in_flight && (has_later_message || has_gap))
-        resend(d, p);
+    const bool has_gap = !has_progress && h->flags & HAS_GAP &&
+                         d->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
+    if (l->in_flight_bytes && (has_later_message || has_gap))
+        resend_packets(d, p);
 }
 
 /* Is this the next packet of its stream? */
-static bool is_next(struct link *l, const struct head *h)
+static bool accept_packet(struct link *l, const struct header *h)
 {
     if (h->stream > l->in_stream) {
         l->in_stream = h->stream;
         l->in_number = 0;
     }
-    l->due = true;
+    l->is_header_due = true;
     l->has_gap = h->stream == l->in_stream && h->number > l->in_number + 1;
     if (h->stream != l->in_stream || h->number != l->in_number + 1)
         return false;
@@ -325,79 +330,80 @@ static void read_parts(struct kap_replog *d, struct peer *p, struct reader *r)
         const struct kap_str part = get_bytes(r, 1);
         const struct kap_str bytes = get_text(r);
         if (!r->bad)
-            delivery_part(d, p, (enum part)part.p[0], bytes);
+            replog_dispatch_part(d, p, (enum part)part.p[0], bytes);
     }
     if (r->bad)
-        delivery_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message ends too early");
+        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message ends too early");
 }
 
-static void is_another_process(struct peer *p, uint64_t process)
+static void reset_for_process(struct peer *p, uint64_t process)
 {
     join_forget(p);
-    p->contact.left_well = p->contact.status.leaves;
-    p->contact.former = p->contact.process;
+    p->contact.has_left_cleanly = p->contact.status.is_ready_to_leave;
+    p->contact.former_process = p->contact.process;
     p->contact.process = process;
     p->contact.status = (struct status){ 0 };
     p->contact.clock = 0;
-    p->contact.answered_at = 0;
+    p->contact.echoed_at = 0;
     view_forget(p);
     input_forget(p);
     link_reset(&p->link);
     p->link.in_stream = p->link.in_number = 0;
     p->link.has_gap = false;
-    p->link.due = true;
+    p->link.is_header_due = true;
 }
 
-static void note_heard(struct kap_replog *d, struct peer *p, const struct head *h, bool direct)
+static void note_received(struct kap_replog *d, struct peer *p, const struct header *h, bool direct)
 {
-    /* After a cut it may be about to continue alone, so it must not wait for a heartbeat: see pace_of(). */
-    p->link.due |= d->now - p->contact.heard_at >= KAP_SILENCE_NS;
-    p->contact.heard_at = d->now;
+    /* After a cut it may be about to continue alone, so it must not wait for a heartbeat: see heartbeat_interval(). */
+    p->link.is_header_due |= d->now - p->contact.received_at >= KAP_SILENCE_NS;
+    p->contact.received_at = d->now;
     if (direct)
         p->contact.direct_at = d->now;
     p->contact.clock = KAP_MAX(p->contact.clock, h->clock);
 }
 
 /* For headers that are addressed to this process and not to one before its restart. */
-static void note_status(struct kap_replog *d, struct peer *p, const struct head *h)
+static void note_status(struct kap_replog *d, struct peer *p, const struct header *h)
 {
     p->contact.status = h->status;
     if (h->echo && (int64_t)h->echo <= d->now) {
-        p->contact.late_ns = d->now - (int64_t)h->echo;
-        p->contact.trip_ns = p->contact.trip_ns ? KAP_MIN(p->contact.trip_ns, p->contact.late_ns) : p->contact.late_ns;
+        p->contact.last_rtt_ns = d->now - (int64_t)h->echo;
+        p->contact.min_rtt_ns = p->contact.min_rtt_ns ? KAP_MIN(p->contact.min_rtt_ns, p->contact.last_rtt_ns)
+                                                      : p->contact.last_rtt_ns;
     }
-    p->contact.left_well &= h->status.role == OUTSIDE;
-    const bool is_with_us = h->status.leader == d->view.leader && h->status.role != OUTSIDE;
-    if (is_with_us || p->join.admitted ||
-        sync_takes_log(p)) /* a joining member goes nowhere else as long as it hears us */
-        p->contact.answered_at = KAP_MAX(p->contact.answered_at, KAP_MIN((int64_t)h->echo, d->now));
-    if (is_with_us && h->status.number == d->view.number)
+    p->contact.has_left_cleanly &= h->status.role == ROLE_OUTSIDE;
+    const bool is_with_us = h->status.leader == d->view.leader && h->status.role != ROLE_OUTSIDE;
+    if (is_with_us || p->join.admission_index ||
+        sync_receives_log(p)) /* a joining member goes nowhere else as long as it hears us */
+        p->contact.echoed_at = KAP_MAX(p->contact.echoed_at, KAP_MIN((int64_t)h->echo, d->now));
+    if (is_with_us && h->status.view_number == d->view.number)
         view_confirm(d, p);
-    acknowledged(d, p, h);
-    if (d->view.role == FOLLOWS && d->view.leader == h->from && h->status.number == d->view.number)
+    apply_acknowledgement(d, p, h);
+    if (d->view.role == ROLE_FOLLOWER && d->view.leader == h->from && h->status.view_number == d->view.number)
         log_trim(d, h->stable);
 }
 
-void delivery_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct)
+void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct)
 {
     struct reader r = { .in = bytes };
-    struct head h = { 0 };
-    if (!get_head(&r, &h)) {
-        delivery_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
+    struct header h = { 0 };
+    if (!get_header(&r, &h)) {
+        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
         return;
     }
-    if (h.from == p->contact.former)
+    if (h.from == p->contact.former_process)
         return; /* from before its restart */
     if (h.from != p->contact.process)
-        is_another_process(p, h.from);
-    note_heard(d, p, &h, direct);
-    relay_get_hears(d, p, &r);
+        reset_for_process(p, h.from);
+    note_received(d, p, &h, direct);
+    relay_get_reached(d, p, &r);
     if (h.to != d->process) {
-        p->link.due = true; /* it knows an earlier process of ours, or none */
+        p->link.is_header_due = true; /* it knows an earlier process of ours, or none */
         return;
     }
     note_status(d, p, &h);
-    if (h.number && is_next(&p->link, &h))
+    if (h.number && accept_packet(&p->link, &h))
         read_parts(d, p, &r);
     input_note_status(d, p, h.committed);
 }

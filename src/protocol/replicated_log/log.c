@@ -18,7 +18,7 @@ void put_terms(const struct kap_replog *d, struct kap_buf *b)
     for (size_t i = 0; i < d->log.nterms; i++) {
         put_number(b, d->log.terms[i].number);
         put_word(b, d->log.terms[i].leader);
-        put_number(b, d->log.terms[i].from);
+        put_number(b, d->log.terms[i].first_index);
     }
 }
 
@@ -40,9 +40,9 @@ void log_begin_term(struct kap_replog *d, struct term term)
     /* After a start the log ends at the stored position, which may be before the latest terms. These have no entries
      * here if this member continues the log by itself. */
     for (size_t i = 0; i < d->log.nterms; i++)
-        d->log.terms[i].from = KAP_MIN(d->log.terms[i].from, term.from);
+        d->log.terms[i].first_index = KAP_MIN(d->log.terms[i].first_index, term.first_index);
     terms_add(d->log.terms, &d->log.nterms, term);
-    d->log.restarted = false;
+    d->log.is_restarted = false;
     if (d->view.n > 1 && view_has(d, d->process))
         d->log.lacks_from = 0;
 }
@@ -51,19 +51,19 @@ void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, boo
 {
     memcpy(d->log.terms, terms, n * sizeof *terms);
     d->log.nterms = n;
-    d->log.incomplete = incomplete;
+    d->log.is_incomplete = incomplete;
 }
 
 /* ---- what this member may lack ---- */
 
 void log_set_incomplete(struct kap_replog *d, bool incomplete)
 {
-    d->log.incomplete = incomplete;
+    d->log.is_incomplete = incomplete;
 }
 
 void log_note_restart(struct kap_replog *d)
 {
-    d->log.restarted = true;
+    d->log.is_restarted = true;
 }
 
 void log_note_stop(struct kap_replog *d, int64_t wall_ns)
@@ -102,7 +102,7 @@ uint64_t log_last_at(const struct kap_replog *d, int64_t at)
 
 enum { BLOCK_BYTES = 16 << 10 };
 
-static void keep(struct kap_replog *d, uint64_t index, struct kap_str entry)
+static void keep_entry(struct kap_replog *d, uint64_t index, struct kap_str entry)
 {
     struct log_block *b = d->log.newest;
     if (!b || b->entries.n + NUMBER_BYTES + entry.n >= BLOCK_BYTES) {
@@ -146,19 +146,19 @@ void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint6
         for (struct reader r = { .in = kap_buf_str(&b->entries) }; b->last > index && r.in.n;) {
             const struct kap_str entry = get_text(&r);
             if (get_number(&(struct reader){ .in = entry }) > index)
-                link_part(to, part, entry);
+                link_add_part(to, part, entry);
         }
 }
 
-bool kap_replog_is_read(const struct kap_replog *d)
+bool kap_replog_is_replicated(const struct kap_replog *d)
 {
-    return d->view.n > 1 || sync_is_under_way(d);
+    return d->view.n > 1 || sync_is_running(d);
 }
 
 struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind)
 {
     d->log.last++;
-    if (!kap_replog_is_read(d))
+    if (!kap_replog_is_replicated(d))
         return NULL;
     kap_buf_reset(&d->log.entry);
     put_number(&d->log.entry, d->log.last);
@@ -169,10 +169,10 @@ struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind)
 void log_end_entry(struct kap_replog *d)
 {
     const struct kap_str entry = kap_buf_str(&d->log.entry);
-    keep(d, d->log.last, entry);
+    keep_entry(d, d->log.last, entry);
     for (size_t i = 0; i < d->npeers; i++)
-        if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
-            link_part(&d->peers[i], PART_LOG_ENTRY, entry);
+        if (view_has(d, d->peers[i].contact.process) || sync_receives_log(&d->peers[i]))
+            link_add_part(&d->peers[i], PART_LOG_ENTRY, entry);
 }
 
 void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body)
@@ -187,73 +187,73 @@ void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body)
 /* ---- what an entry changes ---- */
 
 enum {
-    TELLS_CHANGES = 1,
-    AGAIN = 2,
-    OF_BATCH = 4,
+    REPORTS_CHANGES = 1,
+    IS_REPETITION = 2,
+    IS_OF_BATCH = 4,
     IS_DECIDED = 8,
-    HELD_BACK = 16,
-    IS_OWED = 32
+    IS_MUTED = 16,
+    STAYS_DUE = 32
 }; /* Kapacitor 0.3.0 also sets 64. */
 
-void put_latest(struct kap_buf *b, struct latest latest)
+void put_latest(struct kap_buf *b, struct latest_event_state latest)
 {
     put_signed(b, latest.time_ns);
-    put_number(b, (uint64_t)latest.output.time_ns - (uint64_t)latest.time_ns);
-    put_number(b, latest.output.n);
+    put_number(b, (uint64_t)latest.output_id.time_ns - (uint64_t)latest.time_ns);
+    put_number(b, latest.output_id.n);
 }
 
-struct latest get_latest(struct reader *r)
+struct latest_event_state get_latest(struct reader *r)
 {
-    struct latest latest = { .time_ns = get_signed(r) };
-    latest.output.time_ns = (int64_t)((uint64_t)latest.time_ns + get_number(r));
-    latest.output.n = (uint32_t)get_number(r);
+    struct latest_event_state latest = { .time_ns = get_signed(r) };
+    latest.output_id.time_ns = (int64_t)((uint64_t)latest.time_ns + get_number(r));
+    latest.output_id.n = (uint32_t)get_number(r);
     return latest;
 }
 
-void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struct report *report)
+void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struct event_report *report)
 {
     put_key(b, ev->source);
     put_key(b, ev->key);
     put_text(b, ev->topic);
     put_text(b, ev->id);
     put_signed(b, ev->time_ns);
-    put_number(b, (uint64_t)report->at.time_ns - (uint64_t)ev->time_ns);
+    put_number(b, (uint64_t)report->output_id.time_ns - (uint64_t)ev->time_ns);
     put_number(b, (uint64_t)report->message_ns - (uint64_t)ev->time_ns);
-    put_number(b, report->at.n);
+    put_number(b, report->output_id.n);
     put_word(b, (uint64_t)report->raised_ns);
     put_number(b, ev->nth);
     put_signed(b, report->level);
     put_signed(b, report->previous);
-    put_number(b, (report->tells_changes ? TELLS_CHANGES : 0) | (ev->again ? AGAIN : 0) |
-                      (report->is_of_batch ? OF_BATCH : 0) | (ev->is_decided ? IS_DECIDED : 0) |
-                      (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0));
+    put_number(b, (report->reports_changes ? REPORTS_CHANGES : 0) | (ev->is_repetition ? IS_REPETITION : 0) |
+                      (report->is_of_batch ? IS_OF_BATCH : 0) | (ev->is_decided ? IS_DECIDED : 0) |
+                      (ev->is_muted ? IS_MUTED : 0) | (ev->stays_due ? STAYS_DUE : 0));
     put_number(b, report->ordinal);
-    put_text(b, ev->blob);
+    put_text(b, ev->encoded);
 }
 
-void get_event(struct reader *r, struct kap_replog_event *ev, struct report *report)
+void get_event(struct reader *r, struct kap_replog_event *ev, struct event_report *report)
 {
     *ev = (struct kap_replog_event){ .source = get_key(r) };
     ev->key = get_key(r);
     ev->topic = get_text(r);
     ev->id = get_text(r);
     ev->time_ns = get_signed(r);
-    *report = (struct report){ .at.time_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r)) };
+    *report = (struct event_report){ .output_id.time_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r)) };
     report->message_ns = (int64_t)((uint64_t)ev->time_ns + get_number(r));
-    report->at.n = (uint32_t)get_number(r);
+    report->output_id.n = (uint32_t)get_number(r);
     report->raised_ns = (int64_t)get_word(r);
     ev->nth = (uint32_t)get_number(r);
     report->level = ev->level = (int32_t)get_signed(r);
     report->previous = ev->previous = (int32_t)get_signed(r);
     const uint64_t flags = get_number(r);
-    report->tells_changes = ev->tells_changes = flags & TELLS_CHANGES;
-    ev->again = flags & AGAIN;
-    ev->is_owed = flags & IS_OWED;
-    report->is_of_batch = flags & OF_BATCH;
+    report->reports_changes = ev->reports_changes = flags & REPORTS_CHANGES;
+    ev->is_repetition = flags & IS_REPETITION;
+    ev->stays_due = flags & STAYS_DUE;
+    report->is_of_batch = flags & IS_OF_BATCH;
     ev->is_decided = flags & IS_DECIDED;
-    ev->held_back = flags & HELD_BACK;
+    ev->is_muted = flags & IS_MUTED;
     report->ordinal = (uint32_t)get_number(r);
-    ev->blob = get_text(r);
+    ev->encoded = get_text(r);
 }
 
 size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret)
@@ -262,81 +262,81 @@ size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret)
     for (uint64_t left = get_number(r); left > 0 && !r->bad; left--) {
         const struct kap_str name = get_text(r);
         if (n < HANDLERS_MAX)
-            ret[n++] = handler_name(d, name);
+            ret[n++] = intern_handler(d, name);
     }
     return n;
 }
 
-static void take_event(struct kap_replog *d, struct reader *r, uint64_t index)
+static void apply_event(struct kap_replog *d, struct reader *r, uint64_t index)
 {
     struct kap_replog_event ev;
-    struct report report;
+    struct event_report report;
     get_event(r, &ev, &report);
-    pending_expect(d, &ev);
+    pending_prefetch(d, &ev);
     const uint64_t from = get_word(r), serial = get_number(r);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
     ev.note = get_text(r);
     if (r->bad)
         return;
-    if (ev.again) {
-        if (d->io.accepted_again)
-            d->io.accepted_again(d->io.ctx, &ev, handlers, n);
-        struct chain *c = chain_of(d, ev.topic, ev.id);
-        chain_changed(d, c, index, chain_latest_at(c, ev.time_ns));
-        c->held_back = ev.held_back;
-        pending_new(d, c, &ev, &report, index, handlers, n);
+    if (ev.is_repetition) {
+        if (d->io.accept_repetition)
+            d->io.accept_repetition(d->io.ctx, &ev, handlers, n);
+        struct alert_queue *aq = alert_queue_get(d, ev.topic, ev.id);
+        alert_queue_note_change(d, aq, index, alert_queue_latest_at(aq, ev.time_ns));
+        aq->is_muted = ev.is_muted;
+        pending_new(d, aq, &ev, &report, index, handlers, n);
         return;
     }
-    struct source *s = source_of(d, ev.source);
-    struct chain *c = chain_of(d, ev.topic, ev.id);
-    ev.topic = chain_topic(c);
-    ev.id = chain_id(c);
-    ev.form = proposals_take(d, s, &report, from);
+    struct source *s = source_get(d, ev.source);
+    struct alert_queue *aq = alert_queue_get(d, ev.topic, ev.id);
+    ev.topic = alert_queue_topic(aq);
+    ev.id = alert_queue_id(aq);
+    ev.decoded = proposals_take(d, s, &report, from);
     d->stats.received++;
     d->stats.counted++;
     record_accept(&s->record, &report, index);
-    sources_note_end(d, &ev, &report, index);
+    sources_note_recovery(d, &ev, &report, index);
     d->named.n = 0;
     ev.index = index;
-    ev.form = d->io.accept(d->io.ctx, &ev, &d->named);
-    chain_changed(d, c, index, (struct latest){ ev.time_ns, report.at });
-    c->held_back = ev.held_back;
-    pending_new(d, c, &ev, &report, index, handlers, n);
+    ev.decoded = d->io.accept(d->io.ctx, &ev, &d->named);
+    alert_queue_note_change(d, aq, index, (struct latest_event_state){ ev.time_ns, report.output_id });
+    aq->is_muted = ev.is_muted;
+    pending_new(d, aq, &ev, &report, index, handlers, n);
     if (from == d->process)
-        proposals_answered(d, s, serial);
-    proposals_settle(d, s);
+        proposals_remove_offered(d, s, serial);
+    proposals_resolve(d, s);
 }
 
-static void take_delivered(struct kap_replog *d, struct reader *r, uint64_t index)
+static void apply_delivered(struct kap_replog *d, struct reader *r, uint64_t index)
 {
     const struct kap_replog_key key = get_key(r);
-    kap_table_expect(&d->pending.by_key, key.lo);
-    const char *handler = handler_name(d, get_text(r));
+    kap_table_prefetch(&d->pending.by_key, key.lo);
+    const char *handler = intern_handler(d, get_text(r));
     const uint64_t verdict = get_number(r);
     const int64_t wall_ns = (int64_t)get_word(r);
-    struct pending *e = pending_find(d, key);
+    struct pending_event *e = pending_find(d, key);
     if (e)
-        pending_delivered(d, e, handler, index,
-                          (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
+        pending_end_delivery(d, e, handler, index,
+                             (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
 }
 
 /* The next leader may get the entry later than this member. It would drop what this member sends it until then, and writes, commands and
  * responses are sent to each leader only once. So the entry goes ahead of them. */
-static void pass_on_hand_over(struct kap_replog *d, uint64_t next_leader, struct kap_str entry)
+static void forward_leader_transfer(struct kap_replog *d, uint64_t next_leader, struct kap_str entry)
 {
-    struct peer *to = peer_of_process(d, next_leader);
-    if (!to || d->view.role != FOLLOWS || next_leader == d->view.leader)
+    struct peer *to = peer_by_process(d, next_leader);
+    if (!to || d->view.role != ROLE_FOLLOWER || next_leader == d->view.leader)
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, d->view.leader);
     put_number(&b, d->view.number);
     put_number(&b, d->log.last);
     kap_buf_add(&b, entry);
-    link_part(to, PART_HAND_OVER, kap_buf_str(&b));
+    link_add_part(to, PART_LEADER_TRANSFER, kap_buf_str(&b));
 }
 
-static void take_view(struct kap_replog *d, struct reader *r, uint64_t index, struct kap_str entry)
+static void apply_view(struct kap_replog *d, struct reader *r, uint64_t index, struct kap_str entry)
 {
     struct view_member members[KAP_MEMBERS_MAX] = { 0 };
     const uint64_t number = get_number(r), n = get_number(r);
@@ -349,35 +349,35 @@ static void take_view(struct kap_replog *d, struct reader *r, uint64_t index, st
     }
     if (r->bad || !join_may_follow(d, number, members, (size_t)n, index))
         return;
-    pass_on_hand_over(d, members[0].process, entry);
+    forward_leader_transfer(d, members[0].process, entry);
     view_set(d, number, members, (size_t)n, index);
 }
 
-static void take_state(struct kap_replog *d, struct reader *r, uint64_t index)
+static void apply_state(struct kap_replog *d, struct reader *r, uint64_t index)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
-    const struct latest latest = get_latest(r);
+    const struct latest_event_state latest = get_latest(r);
     const struct kap_str blob = get_text(r);
     if (r->bad)
         return;
-    struct chain *c = chain_of(d, topic, id);
-    const bool held_back = c->held_back && latest.time_ns == c->time_ns;
-    d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, index, latest);
-    c->held_back = held_back;
+    struct alert_queue *aq = alert_queue_get(d, topic, id);
+    const bool is_muted = aq->is_muted && latest.time_ns == aq->time_ns;
+    d->io.state_set(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
+    alert_queue_note_change(d, aq, index, latest);
+    aq->is_muted = is_muted;
 }
 
-static void take_record(struct kap_replog *d, struct reader *r, uint64_t index)
+static void apply_record(struct kap_replog *d, struct reader *r, uint64_t index)
 {
-    struct record taken;
+    struct source_record taken;
     struct source *s = get_record(d, r, &taken);
     if (!s)
         return;
     source_set_record(s, &taken, index);
-    proposals_settle(d, s);
+    proposals_resolve(d, s);
 }
 
-void topic_forget(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours)
+void log_drop_topic(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours)
 {
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_TOPIC, .topic = topic, .index = index };
     size_t i = 0;
@@ -393,7 +393,7 @@ void topic_forget(struct kap_replog *d, struct kap_str topic, uint64_t index, bo
     d->io.store(d->io.ctx, &op);
 }
 
-static void log_take(struct kap_replog *d, struct kap_str bytes)
+static void apply_entry(struct kap_replog *d, struct kap_str bytes)
 {
     struct reader r = { .in = bytes };
     const uint64_t index = get_number(&r);
@@ -401,43 +401,44 @@ static void log_take(struct kap_replog *d, struct kap_str bytes)
     if (r.bad || index <= d->log.last)
         return; /* known: a member that claims the lead receives the same entries from several others */
     if (index != d->log.last + 1) {
-        view_leave(d, "log entries are missing");
+        view_abandon(d, "log entries are missing");
         return;
     }
     d->log.last = index;
-    keep(d, index, bytes);
+    keep_entry(d, index, bytes);
     switch ((enum log_kind)kind.p[0]) {
-    case LOG_EVENT: take_event(d, &r, index); break;
-    case LOG_DELIVERED: take_delivered(d, &r, index); break;
-    case LOG_VIEW: take_view(d, &r, index, bytes); break;
-    case LOG_TOPIC: topic_forget(d, r.in, index, false); break;
-    case LOG_STATE: take_state(d, &r, index); break;
+    case LOG_EVENT: apply_event(d, &r, index); break;
+    case LOG_DELIVERED: apply_delivered(d, &r, index); break;
+    case LOG_VIEW: apply_view(d, &r, index, bytes); break;
+    case LOG_TOPIC: log_drop_topic(d, r.in, index, false); break;
+    case LOG_STATE: apply_state(d, &r, index); break;
     case LOG_INPUT: input_on_entry(d, &r); break;
-    case LOG_RECORD: take_record(d, &r, index); break;
+    case LOG_RECORD: apply_record(d, &r, index); break;
     case LOG_CALL: calls_on_owner(d, &r); break;
     case LOG_RESPONSE: calls_on_response(d, &r); break;
     default: r.bad = true;
     }
     if (r.bad)
-        delivery_notice(d, KAP_REPLOG_BAD_MESSAGE, KAP_STR(""), "a log entry cannot be read");
+        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, KAP_STR(""), "a log entry cannot be read");
 }
 
 void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry)
 {
-    const bool is_joining = d->view.role == OUTSIDE && d->join.is_welcomed && d->join.asked == from->contact.process;
+    const bool is_joining = d->view.role == ROLE_OUTSIDE && d->join.is_welcomed &&
+                            d->join.asked_leader == from->contact.process;
     if (is_joining)
         join_note_progress(d);
-    if (is_joining || (d->view.role == FOLLOWS && d->view.leader == from->contact.process) ||
-        (d->view.role == CLAIMS && view_has(d, from->contact.process)))
-        log_take(d, log_entry);
+    if (is_joining || (d->view.role == ROLE_FOLLOWER && d->view.leader == from->contact.process) ||
+        (d->view.role == ROLE_CANDIDATE && view_has(d, from->contact.process)))
+        apply_entry(d, log_entry);
 }
 
-void log_on_hand_over(struct kap_replog *d, struct reader *r)
+void log_on_leader_transfer(struct kap_replog *d, struct reader *r)
 {
     const uint64_t leader = get_word(r), number = get_number(r), index = get_number(r);
-    if (!r->bad && d->view.role == FOLLOWS && d->view.leader == leader && d->view.number == number &&
+    if (!r->bad && d->view.role == ROLE_FOLLOWER && d->view.leader == leader && d->view.number == number &&
         index == d->log.last + 1)
-        log_take(d, r->in);
+        apply_entry(d, r->in);
 }
 
 /* ---- life ---- */

@@ -3,11 +3,11 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define AHEAD_NS (10 * KAP_MINUTE) /* more than the usual difference between clocks */
+#define MAX_AHEAD_NS (10 * KAP_MINUTE) /* more than the usual difference between clocks */
 
-#define TIMES_AGAIN (1U << 20) /* more than the events of one data time */
+#define LATE_NTH_BASE (1U << 20) /* more than the events of one data time */
 
-static int compare(struct output_id a, struct output_id b)
+static int compare_ids(struct output_id a, struct output_id b)
 {
     if (a.time_ns != b.time_ns)
         return a.time_ns < b.time_ns ? -1 : 1;
@@ -16,112 +16,114 @@ static int compare(struct output_id a, struct output_id b)
 
 bool output_is_before(struct output_id a, struct output_id b)
 {
-    return compare(a, b) < 0;
+    return compare_ids(a, b) < 0;
 }
 
 /* ---- the replica of this member ----
  * The ID is not part of a task's state. A replica that has taken a state has the IDs of the others from the first event on
  * whose data time is the highest one. That is usually its first event. */
 
-struct output_id record_next(const struct record *r, struct pace *own, const struct kap_replog_event *ev)
+struct output_id record_next_id(const struct source_record *r, struct output_counter *counter,
+                                const struct kap_replog_event *ev)
 {
-    if (own->replica != ev->replica) {
-        if (own->at.n || ev->after_ns)
-            own->state = PACE_UNSURE;
-        own->replica = ev->replica;
-        own->at.n = 0;
+    if (counter->replica != ev->replica) {
+        if (counter->last_id.n || ev->after_ns)
+            counter->state = COUNTER_UNSURE;
+        counter->replica = ev->replica;
+        counter->last_id.n = 0;
     }
-    if (own->at.n && ev->time_ns <= own->at.time_ns)
-        own->at.n++;
+    if (counter->last_id.n && ev->time_ns <= counter->last_id.time_ns)
+        counter->last_id.n++;
     else
-        own->at = (struct output_id){ ev->time_ns, 1 };
-    if (!r->known || output_is_before(r->newest, own->at))
-        own->state = PACE_IN_STEP;
-    return own->at;
+        counter->last_id = (struct output_id){ ev->time_ns, 1 };
+    if (!r->has_event || output_is_before(r->newest_id, counter->last_id))
+        counter->state = COUNTER_IN_SYNC;
+    return counter->last_id;
 }
 
-static bool is_of_later_entry(const struct record *r, const struct kap_replog_event *ev)
+static bool is_of_later_entry(const struct source_record *r, const struct kap_replog_event *ev)
 {
     return ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
 }
 
 /* Whether the event comes after the latest accepted one. */
-static bool follows(const struct record *r, const struct kap_replog_event *ev, bool is_quiet)
+static bool is_after_record(const struct source_record *r, const struct kap_replog_event *ev, bool is_idle)
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
-        return is_of_later_entry(r, ev) ? ev->time_ns >= r->message_ns : is_quiet && ev->time_ns > r->message_ns;
+        return is_of_later_entry(r, ev) ? ev->time_ns >= r->message_ns : is_idle && ev->time_ns > r->message_ns;
     /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
-    return ev->time_ns != ev->after_ns || is_of_later_entry(r, ev) || (r->newest.n == 1 && is_quiet);
+    return ev->time_ns != ev->after_ns || is_of_later_entry(r, ev) || (r->newest_id.n == 1 && is_idle);
 }
 
 /* The recovery of a batch has the time at which the next batch begins. */
-static bool changes_at_the_same_time(const struct record *r, const struct kap_replog_event *ev)
+static bool changes_at_the_same_time(const struct source_record *r, const struct kap_replog_event *ev)
 {
-    return r->newest.n == 1 && ev->time_ns == r->newest.time_ns && ev->previous == r->level && ev->level != r->level;
+    return r->newest_id.n == 1 && ev->time_ns == r->newest_id.time_ns && ev->previous == r->level &&
+           ev->level != r->level;
 }
 
 /* A wrong clock has dated an earlier event, so no data would reach the highest time again. */
-static bool is_out_of_reach(const struct record *r, const struct kap_replog_event *ev, int64_t wall_ns)
+static bool is_record_in_future(const struct source_record *r, const struct kap_replog_event *ev, int64_t wall_ns)
 {
-    const int64_t ahead_ns = wall_ns + AHEAD_NS;
-    return r->newest.time_ns > ahead_ns && ev->time_ns <= ahead_ns &&
+    const int64_t ahead_ns = wall_ns + MAX_AHEAD_NS;
+    return r->newest_id.time_ns > ahead_ns && ev->time_ns <= ahead_ns &&
            (ev->time_ns > r->message_ns || r->message_ns > ahead_ns);
 }
 
-struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_replog_event *ev,
-                               const struct record_context *context)
+struct output_id record_resume_id(const struct source_record *r, struct output_counter *counter,
+                                  const struct kap_replog_event *ev, const struct record_context *context)
 {
     /* A log has each point once, but two logs may have the same one. */
     const bool has_new_point = is_of_later_entry(r, ev) && !context->is_of_former_log;
     if (context->is_single || has_new_point || changes_at_the_same_time(r, ev) ||
-        (own->state == PACE_UNSURE && follows(r, ev, context->is_quiet)) ||
-        (context->is_quiet && is_out_of_reach(r, ev, context->wall_ns)))
-        own->at = (struct output_id){ r->newest.time_ns, r->newest.n + 1 };
-    if (!output_is_before(own->at, r->newest))
-        own->state = PACE_IN_STEP;
-    return own->at;
+        (counter->state == COUNTER_UNSURE && is_after_record(r, ev, context->is_idle)) ||
+        (context->is_idle && is_record_in_future(r, ev, context->wall_ns)))
+        counter->last_id = (struct output_id){ r->newest_id.time_ns, r->newest_id.n + 1 };
+    if (!output_is_before(counter->last_id, r->newest_id))
+        counter->state = COUNTER_IN_SYNC;
+    return counter->last_id;
 }
 
 /* ---- the log ---- */
 
-bool record_has(const struct record *r, const struct report *report)
+bool record_has_event(const struct source_record *r, const struct event_report *report)
 {
-    return r->known && !output_is_before(r->newest, report->at);
+    return r->has_event && !output_is_before(r->newest_id, report->output_id);
 }
 
-bool record_is_old(const struct record *r, const struct report *report)
+bool record_is_old(const struct source_record *r, const struct event_report *report)
 {
-    return record_has(r, report) ||
-           (r->known && report->tells_changes && report->level == r->level && report->previous != report->level);
+    return record_has_event(r, report) ||
+           (r->has_event && report->reports_changes && report->level == r->level && report->previous != report->level);
 }
 
-bool record_knows(const struct record *r, const struct report *report)
+bool record_covers(const struct source_record *r, const struct event_report *report)
 {
-    return report->ordinal <= r->total ? record_is_old(r, report) : record_has(r, report);
+    return report->ordinal <= r->total ? record_is_old(r, report) : record_has_event(r, report);
 }
 
-void record_accept(struct record *r, const struct report *report, uint64_t index)
+void record_accept(struct source_record *r, const struct event_report *report, uint64_t index)
 {
-    r->newest = report->at;
+    r->newest_id = report->output_id;
     r->message_ns = report->message_ns;
     r->raised_ns = report->raised_ns;
     r->is_of_batch = report->is_of_batch;
     r->is_loaded = report->is_loaded;
     r->level = (int8_t)report->level;
     r->index = (uint32_t)index;
-    r->known = true;
+    r->has_event = true;
     r->total = KAP_MAX(r->total + 1, report->ordinal);
 }
 
-bool record_knows_less(const struct record *r, const struct record *other)
+bool record_is_behind(const struct source_record *r, const struct source_record *other)
 {
-    const int order = r->known ? compare(r->newest, other->newest) : -1;
+    const int order = r->has_event ? compare_ids(r->newest_id, other->newest_id) : -1;
     return order < 0 || (order == 0 && r->total < other->total);
 }
 
-uint32_t record_nth(const struct record *r, const struct report *report, int64_t time_ns)
+uint32_t record_nth(const struct source_record *r, const struct event_report *report, int64_t time_ns)
 {
-    return time_ns == report->at.time_ns ? report->at.n - 1 : TIMES_AGAIN + r->total;
+    return time_ns == report->output_id.time_ns ? report->output_id.n - 1 : LATE_NTH_BASE + r->total;
 }

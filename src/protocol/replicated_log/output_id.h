@@ -17,78 +17,80 @@ struct output_id {
 bool output_is_before(struct output_id a, struct output_id b);
 
 /* What a replica reports about an event. */
-struct report {
-    struct output_id at;
+struct event_report {
+    struct output_id output_id;
     uint32_t ordinal;   /* number of this event among the accepted ones of its source, from 1; 0: not accepted yet */
     int64_t message_ns; /* the time of the point or batch that has caused it */
     int64_t raised_ns;  /* see struct kap_replog_event */
     int32_t level, previous;
-    bool tells_changes, derived, is_of_batch;
-    bool is_loaded; /* see struct record */
+    bool reports_changes, is_derived, is_of_batch;
+    bool is_loaded; /* see struct source_record */
 };
 
 /* The latest accepted event of a source. There may be hundreds of thousands. */
-struct record {
+struct source_record {
     int64_t message_ns, raised_ns;
-    struct output_id newest;
-    uint32_t index; /* the log entry of the latest change: see record_index() */
-    uint32_t total; /* number of accepted events */
-    uint8_t used;   /* when it was last used: see sources_forget() */
+    struct output_id newest_id;
+    uint32_t index;     /* the log entry of the latest change: see record_index() */
+    uint32_t total;     /* number of accepted events */
+    uint8_t used_sweep; /* when it was last used: see sources_expire() */
     int8_t level;
-    bool known; /* an event was accepted */
+    bool has_event; /* an event was accepted */
     bool is_of_batch : 1;
-    bool is_loaded : 1;  /* from the disk: an earlier process has accepted the event */
-    bool sent_apart : 1; /* see struct chain */
+    bool is_loaded : 1;            /* from the disk: an earlier process has accepted the event */
+    bool was_sent_partitioned : 1; /* see struct chain */
 };
 
 /* The number of the log entry. The record contains its lower half, and the log ends at `last`. */
-static inline uint64_t record_index(const struct record *r, uint64_t last)
+static inline uint64_t record_index(const struct source_record *r, uint64_t last)
 {
     return last - ((uint32_t)last - r->index);
 }
 
 /* ---- the replica of this member ---- */
 
-enum pace_state {
-    PACE_NEW,     /* as far as it knows, it has raised all events of the source */
-    PACE_UNSURE,  /* it has not raised the earlier events, so its IDs may be too low */
-    PACE_IN_STEP, /* it has raised the latest accepted event, or a later one */
+enum counter_state {
+    COUNTER_NEW,     /* as far as it knows, it has raised all events of the source */
+    COUNTER_UNSURE,  /* it has not raised the earlier events, so its IDs may be too low */
+    COUNTER_IN_SYNC, /* it has raised the latest accepted event, or a later one */
 };
 
-struct pace {
-    struct output_id at; /* of its latest event; n is 0 before the first one */
-    uint16_t replica;    /* see struct kap_replog_event */
-    uint8_t state;       /* enum pace_state */
-    uint8_t reporter;    /* enum reporter of proposals.c: who has reported the latest accepted event */
+struct output_counter {
+    struct output_id last_id; /* of its latest event; n is 0 before the first one */
+    uint16_t replica;         /* see struct kap_replog_event */
+    uint8_t state;            /* enum counter_state */
+    uint8_t reporter;         /* enum reporter of proposals.c: who has reported the latest accepted event */
 };
 
 struct record_context {
     bool is_of_former_log; /* The event's entry is in a log that this member has given up, or was brought from one. */
     bool is_single;        /* no other replica raises the event */
-    bool is_quiet;         /* the record has not changed for longer than replicas usually lag */
+    bool is_idle;          /* the record has not changed for longer than replicas usually lag */
     int64_t wall_ns;
 };
 
 /* Numbers the replica's next event. */
-struct output_id record_next(const struct record *r, struct pace *own, const struct kap_replog_event *ev);
-/* After record_next() has returned an ID that the record has, to a replica that is single or not in step. Raises the ID if the
+struct output_id record_next_id(const struct source_record *r, struct output_counter *counter,
+                                const struct kap_replog_event *ev);
+/* After record_next_id() has returned an ID that the record has, to a replica that is single or not in step. Raises the ID if the
  * event is new all the same. */
-struct output_id record_resume(const struct record *r, struct pace *own, const struct kap_replog_event *ev,
-                               const struct record_context *context);
+struct output_id record_resume_id(const struct source_record *r, struct output_counter *counter,
+                                  const struct kap_replog_event *ev, const struct record_context *context);
 
 /* ---- the log ---- */
 
-bool record_has(const struct record *r, const struct report *report); /* this event or a later one was accepted */
+bool record_has_event(const struct source_record *r,
+                      const struct event_report *report); /* this event or a later one was accepted */
 /* It is also old if it is a change to the level that is known: the sides of a partition may see one change at different data
  * times. Only for the first event of a replica that is not accepted yet. */
-bool record_is_old(const struct record *r, const struct report *report);
+bool record_is_old(const struct source_record *r, const struct event_report *report);
 /* For an event that was accepted in another view. Between two equal reports, others may have been accepted and delivered
  * there. */
-bool record_knows(const struct record *r, const struct report *report);
-void record_accept(struct record *r, const struct report *report, uint64_t index);
+bool record_covers(const struct source_record *r, const struct event_report *report);
+void record_accept(struct source_record *r, const struct event_report *report, uint64_t index);
 /* Does the record of another member, which accepted events independently, contain more? */
-bool record_knows_less(const struct record *r, const struct record *other);
+bool record_is_behind(const struct source_record *r, const struct source_record *other);
 /* A number that distinguishes an event with this data time from otherwise equal ones. */
-uint32_t record_nth(const struct record *r, const struct report *report, int64_t time_ns);
+uint32_t record_nth(const struct source_record *r, const struct event_report *report, int64_t time_ns);
 
 #endif

@@ -3,25 +3,25 @@
 
 #include "base/small_alloc.h"
 
-struct pending *pending_find(const struct kap_replog *d, struct kap_replog_key key)
+struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key)
 {
-    struct pending *e;
+    struct pending_event *e;
     for (size_t at = 0; (e = kap_table_match(&d->pending.by_key, key.lo, &at));)
         if (e->ev.key.lo == key.lo && e->ev.key.hi == key.hi)
             return e;
     return NULL;
 }
 
-struct target *target_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler)
+struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler)
 {
-    struct pending *e = pending_find(d, key);
-    for (size_t i = 0; e && i < e->ntargets; i++)
-        if (e->targets[i].handler == handler)
-            return &e->targets[i];
+    struct pending_event *e = pending_find(d, key);
+    for (size_t i = 0; e && i < e->ndeliveries; i++)
+        if (e->deliveries[i].handler == handler)
+            return &e->deliveries[i];
     return NULL;
 }
 
-static struct queue *queue_of(struct queues *all, const char *handler)
+static struct delivery_queue *find_queue(struct delivery_queues *all, const char *handler)
 {
     for (size_t i = 0; all && i < all->n; i++)
         if (all->v[i].handler == handler)
@@ -29,96 +29,101 @@ static struct queue *queue_of(struct queues *all, const char *handler)
     return NULL;
 }
 
-static struct queue *add_queue(struct chain *c, const char *handler)
+static struct delivery_queue *add_queue(struct alert_queue *aq, const char *handler)
 {
-    const struct queues *old = c->queues;
+    const struct delivery_queues *old = aq->queues;
     const uint32_t n = old ? old->n : 0;
-    struct queues *all = kap_small_alloc(sizeof *all + (n + 1) * sizeof *all->v);
-    *all = (struct queues){ .npending = old ? old->npending : 0, .n = n + 1 };
+    struct delivery_queues *all = kap_small_alloc(sizeof *all + (n + 1) * sizeof *all->v);
+    *all = (struct delivery_queues){ .npending = old ? old->npending : 0, .n = n + 1 };
     for (size_t i = 0; i < n; i++) {
         all->v[i] = old->v[i];
         if (!all->v[i].first)
             all->v[i].last = &all->v[i].first;
     }
-    kap_small_free(c->queues);
-    c->queues = all;
-    struct queue *l = &all->v[n];
-    *l = (struct queue){ .handler = handler, .last = &l->first };
-    return l;
+    kap_small_free(aq->queues);
+    aq->queues = all;
+    struct delivery_queue *queue = &all->v[n];
+    *queue = (struct delivery_queue){ .handler = handler, .last = &queue->first };
+    return queue;
 }
 
-static void enqueue(struct chain *c, struct target *t)
+static void enqueue_delivery(struct alert_queue *aq, struct pending_delivery *delivery)
 {
-    struct queue *l = queue_of(c->queues, t->handler);
-    if (!l)
-        l = add_queue(c, t->handler);
-    *l->last = t;
-    l->last = &t->next;
+    struct delivery_queue *queue = find_queue(aq->queues, delivery->handler);
+    if (!queue)
+        queue = add_queue(aq, delivery->handler);
+    *queue->last = delivery;
+    queue->last = &delivery->next;
 }
 
-static void dequeue(struct chain *c, struct target *t)
+static void dequeue_delivery(struct alert_queue *aq, struct pending_delivery *delivery)
 {
-    struct queue *l = queue_of(c->queues, t->handler);
-    struct target **at = &l->first;
-    while (*at != t)
+    struct delivery_queue *queue = find_queue(aq->queues, delivery->handler);
+    struct pending_delivery **at = &queue->first;
+    while (*at != delivery)
         at = &(*at)->next;
-    *at = t->next;
-    if (!t->next)
-        l->last = at;
+    *at = delivery->next;
+    if (!delivery->next)
+        queue->last = at;
 }
 
-static void release_form(struct kap_replog *d, struct pending *e)
+static void release_decoded(struct kap_replog *d, struct pending_event *e)
 {
-    if (e->ev.form)
-        d->io.release(d->io.ctx, e->ev.form);
-    e->ev.form = NULL;
+    if (e->ev.decoded)
+        d->io.release(d->io.ctx, e->ev.decoded);
+    e->ev.decoded = NULL;
 }
 
-struct pending *pending_new(struct kap_replog *d, struct chain *c, const struct kap_replog_event *ev,
-                            const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers)
+struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+                                  const struct event_report *report, uint64_t index, const char *const *handlers,
+                                  size_t nhandlers)
 {
     if (nhandlers > 0 && !pending_find(d, ev->key))
-        return pending_add(d, c ? c : chain_of(d, ev->topic, ev->id), ev, report, index, handlers, nhandlers);
-    if (ev->form)
-        d->io.release(d->io.ctx, ev->form);
+        return pending_add(d, aq ? aq : alert_queue_get(d, ev->topic, ev->id), ev, report, index, handlers, nhandlers);
+    if (ev->decoded)
+        d->io.release(d->io.ctx, ev->decoded);
     return NULL;
 }
 
-static size_t bytes_of(size_t nhandlers, struct kap_str blob)
+static size_t event_size(size_t nhandlers, struct kap_str encoded)
 {
-    return sizeof(struct pending) + nhandlers * sizeof(struct target) + blob.n;
+    return sizeof(struct pending_event) + nhandlers * sizeof(struct pending_delivery) + encoded.n;
 }
 
-struct pending *pending_add(struct kap_replog *d, struct chain *c, const struct kap_replog_event *ev,
-                            const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers)
+struct pending_event *pending_add(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+                                  const struct event_report *report, uint64_t index, const char *const *handlers,
+                                  size_t nhandlers)
 {
     if (nhandlers == 0) {
-        if (ev->form)
-            d->io.release(d->io.ctx, ev->form);
+        if (ev->decoded)
+            d->io.release(d->io.ctx, ev->decoded);
         return NULL;
     }
-    struct pending *e = kap_free_list_take(&d->pending.spares, bytes_of(nhandlers, ev->blob));
-    char *blob = (char *)&e->targets[nhandlers];
-    *e = (struct pending){
-        .ev = *ev, .index = index, .report = *report, .since = d->now, .ntargets = nhandlers, .left = nhandlers
-    };
+    struct pending_event *e = kap_free_list_take(&d->pending.free_list, event_size(nhandlers, ev->encoded));
+    char *encoded = (char *)&e->deliveries[nhandlers];
+    *e = (struct pending_event){ .ev = *ev,
+                                 .index = index,
+                                 .report = *report,
+                                 .accepted_at = d->now,
+                                 .ndeliveries = nhandlers,
+                                 .nremaining = nhandlers };
     e->ev.index = index;
     e->ev.note = KAP_STR("");
-    memcpy(blob, ev->blob.p, ev->blob.n);
-    e->ev.blob = kap_strn(blob, ev->blob.n);
-    if (ev->form && d->io.set_previous)
-        d->io.set_previous(d->io.ctx, ev, blob);
-    e->chain = c;
-    e->ev.topic = chain_topic(e->chain);
-    e->ev.id = chain_id(e->chain);
-    if (d->view.role != LEADS || d->pending.nforms >= FORMS_MAX)
-        release_form(d, e);
-    d->pending.nforms += e->ev.form != NULL;
+    memcpy(encoded, ev->encoded.p, ev->encoded.n);
+    e->ev.encoded = kap_strn(encoded, ev->encoded.n);
+    if (ev->decoded && d->io.set_previous)
+        d->io.set_previous(d->io.ctx, ev, encoded);
+    e->alert_queue = aq;
+    e->ev.topic = alert_queue_topic(e->alert_queue);
+    e->ev.id = alert_queue_id(e->alert_queue);
+    if (d->view.role != ROLE_LEADER || d->pending.ndecoded >= DECODED_MAX)
+        release_decoded(d, e);
+    d->pending.ndecoded += e->ev.decoded != NULL;
     for (size_t i = 0; i < nhandlers; i++) {
-        e->targets[i] = (struct target){ .pending = e, .handler = handlers[i], .since = d->now };
-        enqueue(e->chain, &e->targets[i]);
+        e->deliveries[i] = (struct pending_delivery){ .event = e, .handler = handlers[i], .waiting_since = d->now };
+        enqueue_delivery(e->alert_queue, &e->deliveries[i]);
     }
-    e->chain->queues->npending++;
+    e->alert_queue->queues->npending++;
     e->prev = d->pending.newest;
     *(d->pending.newest ? &d->pending.newest->next : &d->pending.oldest) = e;
     d->pending.newest = e;
@@ -127,66 +132,66 @@ struct pending *pending_add(struct kap_replog *d, struct chain *c, const struct 
     d->pending.nunstored++;
     kap_table_add(&d->pending.by_key, e->ev.key.lo, e);
     d->stats.pending++;
-    d->stats.pending_bytes += ev->blob.n;
+    d->stats.pending_bytes += ev->encoded.n;
     return e;
 }
 
-bool pending_decode(struct kap_replog *d, struct pending *e)
+bool pending_decode(struct kap_replog *d, struct pending_event *e)
 {
-    if (!e->ev.form) {
-        e->ev.form = d->io.decode(d->io.ctx, &e->ev);
-        d->pending.nforms += e->ev.form != NULL;
+    if (!e->ev.decoded) {
+        e->ev.decoded = d->io.decode(d->io.ctx, &e->ev);
+        d->pending.ndecoded += e->ev.decoded != NULL;
     }
-    return e->ev.form != NULL;
+    return e->ev.decoded != NULL;
 }
 
-void target_start(struct kap_replog *d, struct target *t, uint64_t by)
+void delivery_start(struct kap_replog *d, struct pending_delivery *delivery, uint64_t peer_process)
 {
-    t->state = UNDER_WAY;
-    t->by = by;
-    d->pending.under_way++;
+    delivery->state = DELIVERY_IN_PROGRESS;
+    delivery->peer_process = peer_process;
+    d->pending.nin_progress++;
 }
 
-void target_stop(struct kap_replog *d, struct target *t)
+void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    t->state = WAITS;
-    d->pending.under_way--;
+    delivery->state = DELIVERY_WAITING;
+    d->pending.nin_progress--;
 }
 
-void pending_is_stored(struct kap_replog *d, struct pending *e)
+void pending_mark_stored(struct kap_replog *d, struct pending_event *e)
 {
-    d->pending.nunstored -= !e->stored;
-    e->stored = true;
+    d->pending.nunstored -= !e->is_stored;
+    e->is_stored = true;
 }
 
-void pending_free(struct kap_replog *d, struct pending *e)
+void pending_free(struct kap_replog *d, struct pending_event *e)
 {
-    struct chain *c = e->chain;
-    for (size_t i = 0; i < e->ntargets; i++)
-        if (e->targets[i].state != DONE)
-            dequeue(c, &e->targets[i]);
-    if (--c->queues->npending == 0) {
-        kap_small_free(c->queues);
-        c->queues = NULL;
+    struct alert_queue *aq = e->alert_queue;
+    for (size_t i = 0; i < e->ndeliveries; i++)
+        if (e->deliveries[i].state != DELIVERY_DONE)
+            dequeue_delivery(aq, &e->deliveries[i]);
+    if (--aq->queues->npending == 0) {
+        kap_small_free(aq->queues);
+        aq->queues = NULL;
     }
     if (d->pending.unstored == e)
         d->pending.unstored = e->next;
-    d->pending.nunstored -= !e->stored;
+    d->pending.nunstored -= !e->is_stored;
     sync_skip(d, e);
     *(e->prev ? &e->prev->next : &d->pending.oldest) = e->next;
     *(e->next ? &e->next->prev : &d->pending.newest) = e->prev;
     kap_table_remove(&d->pending.by_key, e->ev.key.lo, e);
     d->stats.pending--;
-    d->stats.pending_bytes -= e->ev.blob.n;
-    d->pending.nforms -= e->ev.form != NULL;
-    release_form(d, e);
-    kap_free_list_give(&d->pending.spares, e, bytes_of(e->ntargets, e->ev.blob));
+    d->stats.pending_bytes -= e->ev.encoded.n;
+    d->pending.ndecoded -= e->ev.decoded != NULL;
+    release_decoded(d, e);
+    kap_free_list_give(&d->pending.free_list, e, event_size(e->ndeliveries, e->ev.encoded));
 }
 
-void pending_drop(struct kap_replog *d, struct pending *e)
+void pending_drop(struct kap_replog *d, struct pending_event *e)
 {
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .is_marked = true };
-    if (e->stored)
+    if (e->is_stored)
         d->io.store(d->io.ctx, &op);
     pending_free(d, e);
 }
@@ -194,7 +199,7 @@ void pending_drop(struct kap_replog *d, struct pending *e)
 /* The leader has the same states, and stores them sooner. */
 static int64_t save_every_ns(const struct kap_replog *d)
 {
-    return d->view.role == FOLLOWS ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
+    return d->view.role == ROLE_FOLLOWER ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
 }
 
 static void schedule_save(struct kap_replog *d)
@@ -203,141 +208,146 @@ static void schedule_save(struct kap_replog *d)
         d->pending.save_at = d->now + save_every_ns(d);
 }
 
-void pending_delivered(struct kap_replog *d, struct pending *e, const char *handler, uint64_t index,
-                       enum kap_delivery_verdict verdict, int64_t wall_ns)
+void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const char *handler, uint64_t index,
+                          enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
-    struct target *t = NULL;
-    for (size_t i = 0; i < e->ntargets; i++)
-        if (e->targets[i].handler == handler && e->targets[i].state != DONE)
-            t = &e->targets[i];
-    if (!t)
+    struct pending_delivery *delivery = NULL;
+    for (size_t i = 0; i < e->ndeliveries; i++)
+        if (e->deliveries[i].handler == handler && e->deliveries[i].state != DELIVERY_DONE)
+            delivery = &e->deliveries[i];
+    if (!delivery)
         return;
-    if (t->state == UNDER_WAY)
-        d->pending.under_way--;
+    if (delivery->state == DELIVERY_IN_PROGRESS)
+        d->pending.nin_progress--;
     if (verdict != KAP_DELIVERY_DROPPED)
-        retraction_note_sent(d, t);
-    dequeue(e->chain, t);
-    t->state = DONE;
-    const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].from : 0;
-    e->chain->delivered_before = t->left_before && (e->chain->delivered_before || e->chain->delivered < view_from);
-    e->chain->delivered = index;
+        retraction_note_sent(d, delivery);
+    dequeue_delivery(e->alert_queue, delivery);
+    delivery->state = DELIVERY_DONE;
+    const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].first_index : 0;
+    e->alert_queue->was_sent_before_view = delivery->was_sent_before_view &&
+                                           (e->alert_queue->was_sent_before_view ||
+                                            e->alert_queue->delivered_index < view_from);
+    e->alert_queue->delivered_index = index;
     /* After a restart only the index of the state shows that this view has delivered an event of an earlier one. */
-    if (d->view.role == LEADS && e->chain->index < view_from && !e->chain->delivered_before && view_misses_some(d)) {
-        e->chain->index = index;
-        chain_store(d, e->chain);
+    if (d->view.role == ROLE_LEADER && e->alert_queue->index < view_from && !e->alert_queue->was_sent_before_view &&
+        view_has_missing_peers(d)) {
+        e->alert_queue->index = index;
+        alert_queue_mark_dirty(d, e->alert_queue);
     }
     schedule_save(d);
-    if (d->io.ended) {
-        d->io.ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
-        chain_store(d, e->chain);
+    if (d->io.delivery_ended) {
+        d->io.delivery_ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
+        alert_queue_mark_dirty(d, e->alert_queue);
     }
-    if (!e->ev.again) /* else it is the same event as before */
-        e->chain->delivered_key = (uint32_t)e->ev.key.lo;
+    if (!e->ev.is_repetition) /* else it is the same event as before */
+        e->alert_queue->delivered_key = (uint32_t)e->ev.key.lo;
     struct kap_replog_store op = {
-        .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .handler = kap_str(handler), .is_marked = e->ntargets > 1
+        .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .handler = kap_str(handler), .is_marked = e->ndeliveries > 1
     };
-    if (--e->left > 0)
+    if (--e->nremaining > 0)
         op.kind = KAP_REPLOG_STORE_DONE;
-    if (e->stored)
+    if (e->is_stored)
         d->io.store(d->io.ctx, &op);
-    if (e->left == 0)
+    if (e->nremaining == 0)
         pending_free(d, e);
 }
 
 /* ---- event IDs ---- */
 
-static uint64_t chain_hash(struct kap_str topic, struct kap_str id)
+static uint64_t hash_alert(struct kap_str topic, struct kap_str id)
 {
     return kap_str_hash(id) ^ kap_str_hash(topic) << 1;
 }
 
-static struct chain *find(const struct kap_replog *d, uint64_t hash, struct kap_str topic, struct kap_str id)
+static struct alert_queue *find_alert_queue(const struct kap_replog *d, uint64_t hash, struct kap_str topic,
+                                            struct kap_str id)
 {
-    struct chain *c;
-    for (size_t at = 0; (c = kap_table_match(&d->pending.chains, hash, &at));)
-        if (kap_str_eq(chain_id(c), id) && kap_str_eq(chain_topic(c), topic))
-            return c;
+    struct alert_queue *aq;
+    for (size_t at = 0; (aq = kap_table_match(&d->pending.alert_queues, hash, &at));)
+        if (kap_str_eq(alert_queue_id(aq), id) && kap_str_eq(alert_queue_topic(aq), topic))
+            return aq;
     return NULL;
 }
 
-void pending_expect(const struct kap_replog *d, const struct kap_replog_event *ev)
+void pending_prefetch(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
-    kap_table_expect(&d->sources.by_key, ev->source.lo);
-    kap_table_expect(&d->pending.by_key, ev->key.lo);
-    kap_table_expect(&d->pending.chains, chain_hash(ev->topic, ev->id));
+    kap_table_prefetch(&d->sources.by_key, ev->source.lo);
+    kap_table_prefetch(&d->pending.by_key, ev->key.lo);
+    kap_table_prefetch(&d->pending.alert_queues, hash_alert(ev->topic, ev->id));
 }
 
-struct chain *chain_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id)
+struct alert_queue *alert_queue_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    return find(d, chain_hash(topic, id), topic, id);
+    return find_alert_queue(d, hash_alert(topic, id), topic, id);
 }
 
-struct chain *chain_of(struct kap_replog *d, struct kap_str topic, struct kap_str id)
+struct alert_queue *alert_queue_get(struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    const uint64_t hash = chain_hash(topic, id);
-    struct chain *c = find(d, hash, topic, id);
-    if (c)
-        return c;
-    c = kap_small_alloc(KAP_MAX(sizeof *c, offsetof(struct chain, id) + id.n));
-    *c = (struct chain){ .topic = kap_sym(topic)->id, .id_n = (uint32_t)id.n };
-    memcpy(c->id, id.p, id.n);
-    kap_table_add(&d->pending.chains, hash, c);
-    return c;
+    const uint64_t hash = hash_alert(topic, id);
+    struct alert_queue *aq = find_alert_queue(d, hash, topic, id);
+    if (aq)
+        return aq;
+    aq = kap_small_alloc(KAP_MAX(sizeof *aq, offsetof(struct alert_queue, id) + id.n));
+    *aq = (struct alert_queue){ .topic = kap_sym(topic)->id, .id_n = (uint32_t)id.n };
+    memcpy(aq->id, id.p, id.n);
+    kap_table_add(&d->pending.alert_queues, hash, aq);
+    return aq;
 }
 
-void chain_free(struct kap_replog *d, struct chain *c)
+void alert_queue_free(struct kap_replog *d, struct alert_queue *aq)
 {
-    kap_table_remove(&d->pending.chains, chain_hash(chain_topic(c), chain_id(c)), c);
-    kap_small_free(c);
+    kap_table_remove(&d->pending.alert_queues, hash_alert(alert_queue_topic(aq), alert_queue_id(aq)), aq);
+    kap_small_free(aq);
 }
 
-void chains_fit(struct kap_replog *d)
+void alert_queues_shrink(struct kap_replog *d)
 {
-    kap_table_fit(&d->pending.chains);
+    kap_table_fit(&d->pending.alert_queues);
 }
 
-void chain_changed(struct kap_replog *d, struct chain *c, uint64_t index, struct latest latest)
+void alert_queue_note_change(struct kap_replog *d, struct alert_queue *aq, uint64_t index,
+                             struct latest_event_state latest)
 {
-    c->index = index;
-    c->time_ns = latest.time_ns;
-    c->output = latest.output;
-    c->held_back = false;
-    chain_store(d, c);
+    aq->index = index;
+    aq->time_ns = latest.time_ns;
+    aq->output_id = latest.output_id;
+    aq->is_muted = false;
+    alert_queue_mark_dirty(d, aq);
 }
 
-void chain_store(struct kap_replog *d, struct chain *c)
+void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq)
 {
-    if (c->dirty || !d->config.persist_states)
+    if (aq->is_dirty || !d->config.persist_states)
         return;
-    c->dirty = true;
+    aq->is_dirty = true;
     KAP_GROW(d->pending.dirty, d->pending.dirty_cap, d->pending.ndirty + 1);
-    d->pending.dirty[d->pending.ndirty++] = c;
+    d->pending.dirty[d->pending.ndirty++] = aq;
     schedule_save(d);
 }
 
 /* ---- the disk ---- */
 
-static void store_event(struct kap_replog *d, struct pending *e)
+static void store_event(struct kap_replog *d, struct pending_event *e)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
     kap_buf_addc(&meta, META_VERSION);
     put_number(&meta, e->index);
-    put_number(&meta, e->report.at.n);
+    put_number(&meta, e->report.output_id.n);
     put_number(&meta, e->report.ordinal);
-    if (e->report.at.time_ns != e->ev.time_ns)
-        put_signed(&meta, e->report.at.time_ns);
-    struct kap_str *handlers = KAP_ARRAY(struct kap_str, e->ntargets);
+    if (e->report.output_id.time_ns != e->ev.time_ns)
+        put_signed(&meta, e->report.output_id.time_ns);
+    struct kap_str *handlers = KAP_ARRAY(struct kap_str, e->ndeliveries);
     size_t n = 0;
-    for (size_t i = 0; i < e->ntargets; i++)
-        if (e->targets[i].state != DONE)
-            handlers[n++] = kap_str(e->targets[i].handler);
+    for (size_t i = 0; i < e->ndeliveries; i++)
+        if (e->deliveries[i].state != DELIVERY_DONE)
+            handlers[n++] = kap_str(e->deliveries[i].handler);
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_EVENT,
                                          .key = e->ev.key,
                                          .meta = kap_buf_str(&meta),
-                                         .blob = e->ev.blob,
+                                         .blob = e->ev.encoded,
                                          .handlers = handlers,
                                          .nhandlers = n };
-    pending_is_stored(d, e);
+    pending_mark_stored(d, e);
     d->io.store(d->io.ctx, &op);
     kap_free(handlers);
 }
@@ -352,73 +362,73 @@ static uint64_t stored_until(const struct kap_replog *d)
     return d->log.lacks_from ? KAP_MIN(last, d->log.lacks_from - 1) : last;
 }
 
-void store_position(struct kap_replog *d)
+void store_progress(struct kap_replog *d)
 {
-    KAP_AUTO_BUF struct kap_buf position = { 0 };
-    put_number(&position, stored_until(d));
-    put_terms(d, &position);
-    put_number(&position, d->log.incomplete);
-    put_signed(&position, kap_clock_wall(d->config.clock));
-    const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_POSITION, .blob = kap_buf_str(&position) };
+    KAP_AUTO_BUF struct kap_buf progress = { 0 };
+    put_number(&progress, stored_until(d));
+    put_terms(d, &progress);
+    put_number(&progress, d->log.is_incomplete);
+    put_signed(&progress, kap_clock_wall(d->config.clock));
+    const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_POSITION, .blob = kap_buf_str(&progress) };
     d->io.store(d->io.ctx, &op);
 }
 
 /* After a restart an alert node raises no event that the stored state of its ID contains. So a state waits until its
  * events are delivered or stored. */
-static bool has_unstored_events(const struct kap_replog *d, const struct chain *c)
+static bool has_unstored_events(const struct kap_replog *d, const struct alert_queue *aq)
 {
-    return c->queues && d->pending.unstored && c->index >= d->pending.unstored->index;
+    return aq->queues && d->pending.unstored && aq->index >= d->pending.unstored->index;
 }
 
 static void store_states(struct kap_replog *d)
 {
-    size_t left = 0;
+    size_t nwaiting = 0;
     for (size_t i = 0; i < d->pending.ndirty; i++) {
-        struct chain *c = d->pending.dirty[i];
-        if (has_unstored_events(d, c)) {
-            d->pending.dirty[left++] = c;
+        struct alert_queue *aq = d->pending.dirty[i];
+        if (has_unstored_events(d, aq)) {
+            d->pending.dirty[nwaiting++] = aq;
             continue;
         }
-        c->dirty = false;
-        kap_buf_reset(&d->blob);
-        if (!d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob))
+        aq->is_dirty = false;
+        kap_buf_reset(&d->scratch);
+        if (!d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch))
             continue;
         const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_STATE,
-                                             .topic = chain_topic(c),
-                                             .id = chain_id(c),
-                                             .index = c->index,
-                                             .blob = kap_buf_str(&d->blob) };
+                                             .topic = alert_queue_topic(aq),
+                                             .id = alert_queue_id(aq),
+                                             .index = aq->index,
+                                             .blob = kap_buf_str(&d->scratch) };
         d->io.store(d->io.ctx, &op);
     }
-    d->pending.ndirty = left;
-    if (left == 0 && d->pending.dirty_cap > DIRTY_KEPT) {
+    d->pending.ndirty = nwaiting;
+    if (nwaiting == 0 && d->pending.dirty_cap > DIRTY_KEPT) {
         kap_free((void *)KAP_STEAL(d->pending.dirty));
         d->pending.dirty_cap = 0;
     }
-    store_position(d);
-    d->pending.save_at = left ? d->now + save_every_ns(d) : INT64_MAX;
+    store_progress(d);
+    d->pending.save_at = nwaiting ? d->now + save_every_ns(d) : INT64_MAX;
 }
 
-void store_through(struct kap_replog *d, const struct pending *e)
+void store_through(struct kap_replog *d, const struct pending_event *e)
 {
-    for (; !e->stored && d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
-        if (!d->pending.unstored->stored)
+    for (; !e->is_stored && d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
+        if (!d->pending.unstored->is_stored)
             store_event(d, d->pending.unstored);
 }
 
 void kap_replog_save(struct kap_replog *d)
 {
     for (; d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
-        if (!d->pending.unstored->stored)
+        if (!d->pending.unstored->is_stored)
             store_event(d, d->pending.unstored);
     store_states(d);
 }
 
-static int64_t store_at(const struct kap_replog *d, const struct pending *e)
+static int64_t store_at(const struct kap_replog *d, const struct pending_event *e)
 {
-    const bool is_shared = d->view.role == FOLLOWS ||
-                           (d->view.role == LEADS && d->view.n > 1 && e->index <= d->lead.committed);
-    return e->since + (is_shared ? STORE_SHARED_AFTER_NS : STORE_AFTER_NS);
+    const bool is_shared = d->view.role == ROLE_FOLLOWER ||
+                           (d->view.role == ROLE_LEADER && d->view.n > 1 && e->index <= d->lead.committed_index);
+    return e->accepted_at + (is_shared ? STORE_SHARED_AFTER_NS : STORE_AFTER_NS);
 }
 
 void store_soon(struct kap_replog *d)
@@ -429,8 +439,8 @@ void store_soon(struct kap_replog *d)
 
 void store_tick(struct kap_replog *d)
 {
-    while (d->pending.unstored && (d->pending.unstored->stored || d->now >= store_at(d, d->pending.unstored))) {
-        if (!d->pending.unstored->stored)
+    while (d->pending.unstored && (d->pending.unstored->is_stored || d->now >= store_at(d, d->pending.unstored))) {
+        if (!d->pending.unstored->is_stored)
             store_event(d, d->pending.unstored);
         d->pending.unstored = d->pending.unstored->next;
     }
@@ -454,11 +464,11 @@ void pending_done(struct kap_replog *d)
 {
     while (d->pending.oldest)
         pending_free(d, d->pending.oldest);
-    struct chain *c;
-    for (size_t i = 0; (c = kap_table_next(&d->pending.chains, &i));)
-        kap_small_free(c);
-    kap_table_done(&d->pending.chains);
+    struct alert_queue *aq;
+    for (size_t i = 0; (aq = kap_table_next(&d->pending.alert_queues, &i));)
+        kap_small_free(aq);
+    kap_table_done(&d->pending.alert_queues);
     kap_table_done(&d->pending.by_key);
-    kap_free_list_free(&d->pending.spares);
+    kap_free_list_free(&d->pending.free_list);
     kap_free((void *)d->pending.dirty);
 }

@@ -24,41 +24,41 @@ void proposal_free(struct kap_replog *d, struct proposal *p)
         d->proposals.unsent = p->newer;
     *(p->older ? &p->older->newer : &d->proposals.first) = p->newer;
     *(p->newer ? &p->newer->older : &d->proposals.last) = p->older;
-    if (p->ev.form)
-        d->io.release(d->io.ctx, p->ev.form);
+    if (p->ev.decoded)
+        d->io.release(d->io.ctx, p->ev.decoded);
     d->stats.proposals--;
-    kap_free_list_give(&d->proposals.spares, p, sizeof *p);
+    kap_free_list_give(&d->proposals.free_list, p, sizeof *p);
 }
 
 /* The replica that has reported the previous event of the source is likely to report this one too. Waiting for it only saves
  * messages. */
-static bool is_due(const struct kap_replog *d, const struct proposal *p)
+static bool is_offer_due(const struct kap_replog *d, const struct proposal *p)
 {
-    const enum reporter reporter = p->source->own.reporter;
-    if (p->report.derived)
+    const enum reporter reporter = p->source->counter.reporter;
+    if (p->report.is_derived)
         return false;
-    if (d->view.leaving || reporter == BY_THIS_MEMBER)
+    if (d->view.is_leaving || reporter == BY_THIS_MEMBER)
         return true;
     const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
     /* A replica that keeps raising earlier events is only behind. Offers would give its member even more work. */
-    if (d->now - d->proposals.taken_at < wait_ns && d->proposals.taken_since < p->since + wait_ns)
+    if (d->now - d->proposals.matched_at < wait_ns && d->proposals.matched_submitted_at < p->submitted_at + wait_ns)
         return false;
-    return d->now - p->since >= wait_ns;
+    return d->now - p->submitted_at >= wait_ns;
 }
 
-static void offer(struct kap_replog *d, struct proposal *p)
+static void send_offer(struct kap_replog *d, struct proposal *p)
 {
     p->serial = ++d->proposals.serial;
-    kap_buf_reset(&d->blob);
-    d->io.encode(d->io.ctx, &p->ev, &d->blob);
+    kap_buf_reset(&d->scratch);
+    d->io.encode(d->io.ctx, &p->ev, &d->scratch);
     struct kap_replog_event ev = p->ev;
-    ev.blob = kap_buf_str(&d->blob);
+    ev.encoded = kap_buf_str(&d->scratch);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, p->serial);
     put_event(&b, &ev, &p->report);
     put_number(&b, d->view.number);
     put_text(&b, ev.note);
-    link_part(view_leader(d), PART_OFFER, kap_buf_str(&b));
+    link_add_part(view_leader(d), PART_OFFER, kap_buf_str(&b));
     d->stats.offered++;
 }
 
@@ -67,19 +67,19 @@ static void offer_through(struct kap_replog *d, const struct proposal *last)
 {
     for (struct proposal *p; (p = d->proposals.unsent) && view_leader(d);) {
         d->proposals.unsent = p->newer;
-        if (!p->report.derived)
-            offer(d, p);
+        if (!p->report.is_derived)
+            send_offer(d, p);
         if (p == last)
             return;
     }
 }
 
-static void accept(struct kap_replog *d, struct proposal *p)
+static void accept_proposal(struct kap_replog *d, struct proposal *p)
 {
     struct kap_replog_event ev = p->ev;
-    const struct report report = p->report;
+    const struct event_report report = p->report;
     struct source *s = p->source;
-    p->ev.form = NULL;
+    p->ev.decoded = NULL;
     proposal_free(d, p);
     lead_accept(d, s, &ev, &report, 0, 0);
 }
@@ -88,41 +88,43 @@ static void accept(struct kap_replog *d, struct proposal *p)
 static bool is_old(const struct kap_replog *d, const struct proposal *p)
 {
     const struct source *s = p->source;
-    return p == s->first ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
+    return p == s->first ? source_is_event_old(d, s, &p->ev, &p->report) : record_has_event(&s->record, &p->report);
 }
 
 /* False: it stays. */
-static bool settle(struct kap_replog *d, struct proposal *p)
+static bool resolve_proposal(struct kap_replog *d, struct proposal *p)
 {
     if (is_old(d, p) || retraction_covers_proposal(d, &p->ev)) {
         d->stats.old++;
         proposal_free(d, p);
-    } else if (d->view.role == LEADS) {
-        accept(d, p);
+    } else if (d->view.role == ROLE_LEADER) {
+        accept_proposal(d, p);
     } else {
-        if (!p->serial && is_due(d, p))
+        if (!p->serial && is_offer_due(d, p))
             offer_through(d, p);
         return false;
     }
     return true;
 }
 
-void proposals_settle(struct kap_replog *d, struct source *s)
+void proposals_resolve(struct kap_replog *d, struct source *s)
 {
-    while (s->first && settle(d, s->first))
+    while (s->first && resolve_proposal(d, s->first))
         continue;
 }
 
 void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
-                  const struct report *report)
+                  const struct event_report *report)
 {
-    if (!s->first && d->view.role == LEADS && !source_knows(d, s, ev, report)) {
+    if (!s->first && d->view.role == ROLE_LEADER && !source_is_event_old(d, s, ev, report)) {
         struct kap_replog_event accepted = *ev;
         lead_accept(d, s, &accepted, report, 0, 0);
         return;
     }
-    struct proposal *p = kap_free_list_take(&d->proposals.spares, sizeof *p);
-    *p = (struct proposal){ .source = s, .ev = *ev, .report = *report, .since = d->now, .older = d->proposals.last };
+    struct proposal *p = kap_free_list_take(&d->proposals.free_list, sizeof *p);
+    *p = (struct proposal){
+        .source = s, .ev = *ev, .report = *report, .submitted_at = d->now, .older = d->proposals.last
+    };
     p->ev.key = event_key(ev);
     if (s->first)
         s->first->last->next = p;
@@ -134,17 +136,17 @@ void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replo
     if (!d->proposals.unsent)
         d->proposals.unsent = p;
     d->stats.proposals++;
-    (void)settle(d, p);
+    (void)resolve_proposal(d, p);
 }
 
 void proposals_flush(struct kap_replog *d)
 {
-    d->proposals.due_at = d->now;
+    d->proposals.check_at = d->now;
     proposals_tick(d);
     offer_through(d, NULL);
 }
 
-void proposals_again(struct kap_replog *d)
+void proposals_offer_again(struct kap_replog *d)
 {
     for (struct proposal *p = d->proposals.first; p; p = p->newer)
         p->serial = 0;
@@ -154,21 +156,22 @@ void proposals_again(struct kap_replog *d)
 
 void proposals_tick(struct kap_replog *d)
 {
-    if (d->now < d->proposals.due_at || !d->proposals.first)
+    if (d->now < d->proposals.check_at || !d->proposals.first)
         return;
-    d->proposals.due_at = d->now + OFFER_AFTER_NS;
+    d->proposals.check_at = d->now + OFFER_AFTER_NS;
     for (struct proposal *p = d->proposals.first, *next; p; p = next) {
         next = p->newer;
-        (void)settle(d, p);
+        (void)resolve_proposal(d, p);
     }
 }
 
 int64_t proposals_deadline(const struct kap_replog *d)
 {
-    return d->proposals.first ? KAP_MAX(d->proposals.due_at, d->proposals.first->since + OFFER_AFTER_NS) : INT64_MAX;
+    return d->proposals.first ? KAP_MAX(d->proposals.check_at, d->proposals.first->submitted_at + OFFER_AFTER_NS)
+                              : INT64_MAX;
 }
 
-void proposals_answered(struct kap_replog *d, const struct source *s, uint64_t serial)
+void proposals_remove_offered(struct kap_replog *d, const struct source *s, uint64_t serial)
 {
     for (struct proposal *p = s->first; p; p = p->next)
         if (p->serial == serial) {
@@ -177,25 +180,25 @@ void proposals_answered(struct kap_replog *d, const struct source *s, uint64_t s
         }
 }
 
-static bool is_same(const struct report *a, const struct report *b)
+static bool is_same_event(const struct event_report *a, const struct event_report *b)
 {
-    return a->at.time_ns == b->at.time_ns && a->at.n == b->at.n && a->message_ns == b->message_ns &&
-           a->level == b->level;
+    return a->output_id.time_ns == b->output_id.time_ns && a->output_id.n == b->output_id.n &&
+           a->message_ns == b->message_ns && a->level == b->level;
 }
 
-void *proposals_take(struct kap_replog *d, struct source *s, const struct report *report, uint64_t from)
+void *proposals_take(struct kap_replog *d, struct source *s, const struct event_report *report, uint64_t from)
 {
     struct proposal *p = s->first;
-    s->own.reporter = !from ? BY_LEADER : from == d->process ? BY_THIS_MEMBER : BY_ANOTHER;
-    while (p && !is_same(&p->report, report))
+    s->counter.reporter = !from ? BY_LEADER : from == d->process ? BY_THIS_MEMBER : BY_ANOTHER;
+    while (p && !is_same_event(&p->report, report))
         p = p->next;
     if (!p)
         return NULL;
     if (!p->serial) {
-        d->proposals.taken_at = d->now;
-        d->proposals.taken_since = p->since;
+        d->proposals.matched_at = d->now;
+        d->proposals.matched_submitted_at = p->submitted_at;
     }
-    void *form = KAP_STEAL(p->ev.form);
+    void *decoded = KAP_STEAL(p->ev.decoded);
     proposal_free(d, p);
-    return form;
+    return decoded;
 }

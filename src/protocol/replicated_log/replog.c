@@ -1,15 +1,15 @@
 #include "protocol/replicated_log/impl.h"
 
-#define LISTEN_NS KAP_S /* in which a member that is back hears of another view */
+#define PASSIVE_NS KAP_S /* in which a member that is back hears of another view */
 
-void delivery_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member, const char *text)
+void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member, const char *text)
 {
     const struct kap_replog_notice n = { .kind = kind, .member = member, .text = text };
     d->stats.bad_messages += kind == KAP_REPLOG_BAD_MESSAGE;
     d->io.notice(d->io.ctx, &n);
 }
 
-const char *handler_name(struct kap_replog *d, struct kap_str name)
+const char *intern_handler(struct kap_replog *d, struct kap_str name)
 {
     if (d->latest_handler && kap_str_is(name, d->latest_handler))
         return d->latest_handler;
@@ -21,49 +21,49 @@ const char *handler_name(struct kap_replog *d, struct kap_str name)
     return d->latest_handler = known;
 }
 
-void delivery_enter(struct kap_replog *d)
+void replog_enter(struct kap_replog *d)
 {
     d->now = kap_clock_mono(d->config.clock);
     /* After a suspension the others may have continued without this member. The writes and commands that have waited in its
      * sockets would then raise events from an old state. */
     if (d->view.n > 1 && d->ticked_at && d->now - d->ticked_at > KAP_TAKEOVER_NS - KAP_S)
-        d->listens_until = d->now + LISTEN_NS;
+        d->passive_until = d->now + PASSIVE_NS;
 }
 
-static void commit(struct kap_replog *d)
+static void commit_events(struct kap_replog *d)
 {
-    d->unseen = false;
+    d->is_tick_due = false;
     lead_commit(d);
 }
 
 /* ---- messages ---- */
 
-void delivery_part(struct kap_replog *d, struct peer *from, enum part part, struct kap_str bytes)
+void replog_dispatch_part(struct kap_replog *d, struct peer *from, enum part part, struct kap_str bytes)
 {
     struct reader r = { .in = bytes };
     switch (part) {
     case PART_LOG_ENTRY: log_on_entry(d, from, bytes); break;
-    case PART_HAND_OVER: log_on_hand_over(d, &r); break;
+    case PART_LEADER_TRANSFER: log_on_leader_transfer(d, &r); break;
     case PART_OFFER: lead_on_offer(d, from, &r); break;
-    case PART_OLD: {
+    case PART_OFFER_REJECTED: {
         const uint64_t serial = get_number(&r);
         const struct kap_replog_key source = get_key(&r);
         /* From a former leader the answer means nothing: its log with the event was not received here. */
-        if (d->view.role == FOLLOWS && d->view.leader == from->contact.process && !r.bad)
-            proposals_answered(d, source_of(d, source), serial);
+        if (d->view.role == ROLE_FOLLOWER && d->view.leader == from->contact.process && !r.bad)
+            proposals_remove_offered(d, source_get(d, source), serial);
         break;
     }
     case PART_CLAIM: view_on_claim(d, from, &r); break;
-    case PART_TAIL: view_on_tail(d, from, &r); break;
+    case PART_CLAIM_ACCEPTED: view_on_claim_accepted(d, from, &r); break;
     case PART_JOIN: join_on_request(d, from, &r); break;
     case PART_SEND_CHANGES: join_on_send_changes(d, from, &r); break;
     case PART_DELIVERED: lead_on_delivered(d, from, &r); break;
-    case PART_TRY: route_on_try(d, from, &r); break;
-    case PART_FAILED: route_on_failed(d, from, &r); break;
+    case PART_DELIVER: route_on_deliver(d, from, &r); break;
+    case PART_DELIVERY_FAILED: route_on_failed(d, from, &r); break;
     case PART_COMMAND: commands_on_command(d, from, &r); break;
     case PART_EXECUTED: commands_on_executed(d, &r); break;
     case PART_WRITE: input_on_write(d, from, &r); break;
-    case PART_WRITE_KNOWN: input_on_known(d, from, &r); break;
+    case PART_WRITE_IN_LOG: input_on_write_in_log(d, from, &r); break;
     case PART_SELECT: break;
     case PART_CALL:
     case PART_RESPONSE:
@@ -74,82 +74,82 @@ void delivery_part(struct kap_replog *d, struct peer *from, enum part part, stru
     default: join_on_item(d, from, part, &r);
     }
     if (r.bad)
-        delivery_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(from->id), "a part of a message cannot be read");
+        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(from->id), "a part of a message cannot be read");
 }
 
-void kap_replog_message(struct kap_replog *d, struct kap_str member, struct kap_str bytes)
+void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_str bytes)
 {
-    delivery_enter(d);
-    struct peer *p = peer_named(d, member);
-    if (!p || !p->listed || bytes.n == 0)
+    replog_enter(d);
+    struct peer *p = peer_by_id(d, member);
+    if (!p || !p->is_listed || bytes.n == 0)
         return;
     if (bytes.p[0] == MESSAGE_RELAYED)
         relay_receive(d, bytes);
     else
-        delivery_receive(d, p, bytes, true);
-    if (d->view.role == LEADS && !view_has(d, p->contact.process))
-        view_look_for_rivals(d);
-    commit(d);
+        link_receive(d, p, bytes, true);
+    if (d->view.role == ROLE_LEADER && !view_has(d, p->contact.process))
+        view_check_rivals(d);
+    commit_events(d);
 }
 
 /* ---- events ---- */
 
-static struct report next_report(struct kap_replog *d, struct source *s, struct kap_replog_event *ev)
+static struct event_report number_event(struct kap_replog *d, struct source *s, struct kap_replog_event *ev)
 {
-    const struct report report = source_report(d, s, ev);
-    ev->nth = report.at.n - 1;
-    ev->blob = KAP_STR("");
+    const struct event_report report = source_make_report(d, s, ev);
+    ev->nth = report.output_id.n - 1;
+    ev->encoded = KAP_STR("");
     d->stats.submitted++;
-    d->unseen = true;
+    d->is_tick_due = true;
     return report;
 }
 
 enum kap_status kap_replog_submit(struct kap_replog *d, const struct kap_replog_event *given, struct kap_error *err)
 {
-    pending_expect(d, given);
-    delivery_enter(d);
+    pending_prefetch(d, given);
+    replog_enter(d);
     struct kap_replog_event ev = *given;
     if (d->stats.pending + d->stats.proposals >= d->config.max_pending) {
-        d->io.release(d->io.ctx, ev.form);
+        d->io.release(d->io.ctx, ev.decoded);
         d->stats.refused++;
         return kap_fail(err, KAP_ELIMIT, "%zu alert events are pending", d->stats.pending);
     }
-    struct source *s = source_of(d, ev.source);
-    const struct report report = next_report(d, s, &ev);
+    struct source *s = source_get(d, ev.source);
+    const struct event_report report = number_event(d, s, &ev);
     proposal_new(d, s, &ev, &report);
     return KAP_OK;
 }
 
-void delivery_input(struct kap_replog *d)
+void replog_enter_with_work(struct kap_replog *d)
 {
-    delivery_enter(d);
-    d->unseen = true;
+    replog_enter(d);
+    d->is_tick_due = true;
 }
 
 /* Begins an input that only a leader takes. */
-static bool enter_as_leader(struct kap_replog *d, void *form)
+static bool enter_as_leader(struct kap_replog *d, void *decoded)
 {
-    delivery_input(d);
-    if (d->view.role != LEADS && form)
-        d->io.release(d->io.ctx, form);
-    return d->view.role == LEADS;
+    replog_enter_with_work(d);
+    if (d->view.role != ROLE_LEADER && decoded)
+        d->io.release(d->io.ctx, decoded);
+    return d->view.role == ROLE_LEADER;
 }
 
 void kap_replog_accept(struct kap_replog *d, const struct kap_replog_event *given)
 {
     struct kap_replog_event ev = *given;
-    if (!enter_as_leader(d, ev.form))
+    if (!enter_as_leader(d, ev.decoded))
         return;
     ev.is_single = true;
-    struct source *s = source_of(d, ev.source);
-    const struct report report = next_report(d, s, &ev);
+    struct source *s = source_get(d, ev.source);
+    const struct event_report report = number_event(d, s, &ev);
     lead_accept(d, s, &ev, &report, 0, 0);
 }
 
 void kap_replog_notify(struct kap_replog *d, const struct kap_replog_event *ev, const struct kap_str *handlers,
                        size_t n)
 {
-    if (enter_as_leader(d, ev->form))
+    if (enter_as_leader(d, ev->decoded))
         lead_notify(d, ev, handlers, n);
 }
 
@@ -157,79 +157,79 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
 {
     if (!enter_as_leader(d, NULL))
         return;
-    struct chain *c = chain_of(d, topic, id);
-    lead_log_state(d, c, chain_latest_at(c, time_ns));
+    struct alert_queue *aq = alert_queue_get(d, topic, id);
+    lead_log_state(d, aq, alert_queue_latest_at(aq, time_ns));
 }
 
 /* A leader that hands over leaves the states to its successor. */
-bool kap_replog_decides(const struct kap_replog *d)
+bool kap_replog_may_decide(const struct kap_replog *d)
 {
-    return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d) &&
-           !view_awaits_rival(d) && !d->view.better_at && d->now >= d->listens_until;
+    return d->view.role == ROLE_LEADER && !(d->view.is_leaving && d->view.n > 1) && !join_is_receiving(d) &&
+           !view_awaits_rival(d) && !d->view.stronger_since && d->now >= d->passive_until;
 }
 
 bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    const struct chain *c = chain_find(d, topic, id);
-    return c && c->queues;
+    const struct alert_queue *aq = alert_queue_find(d, topic, id);
+    return aq && aq->queues;
 }
 
 void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    chain_store(d, chain_of(d, topic, id));
+    alert_queue_mark_dirty(d, alert_queue_get(d, topic, id));
 }
 
-bool kap_replog_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
-                        enum kap_delivery_verdict verdict)
+bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
+                               enum kap_delivery_verdict verdict)
 {
-    delivery_enter(d);
-    d->unseen = true;
-    return lead_outcome(d, key, handler_name(d, handler), verdict);
+    replog_enter(d);
+    d->is_tick_due = true;
+    return lead_handle_outcome(d, key, intern_handler(d, handler), verdict);
 }
 
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    struct chain *c = chain_find(d, topic, id);
-    if (c)
-        c->delivered_late = true;
+    struct alert_queue *aq = alert_queue_find(d, topic, id);
+    if (aq)
+        aq->was_sent_late = true;
 }
 
-void kap_replog_note_carried(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str carrier)
+void kap_replog_note_grouped(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str group_id)
 {
-    struct chain *c = chain_find(d, topic, id), *by = chain_find(d, topic, carrier);
-    if (by)
-        by->is_carrier = true;
-    if (!c || !by)
+    struct alert_queue *aq = alert_queue_find(d, topic, id), *group = alert_queue_find(d, topic, group_id);
+    if (group)
+        group->is_group = true;
+    if (!aq || !group)
         return;
-    c->delivered_before &= by->delivered_before;
-    c->delivered = by->delivered;
-    c->sent_apart |= by->sent_apart;
-    chain_store(d, c);
+    aq->was_sent_before_view &= group->was_sent_before_view;
+    aq->delivered_index = group->delivered_index;
+    aq->was_sent_partitioned |= group->was_sent_partitioned;
+    alert_queue_mark_dirty(d, aq);
 }
 
 void kap_replog_forget(struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
-    struct chain *c = chain_find(d, topic, id);
-    if (c && !c->queues && !c->dirty && !lead_is_due(d) && !sync_is_under_way(d))
-        chain_free(d, c);
+    struct alert_queue *aq = alert_queue_find(d, topic, id);
+    if (aq && !aq->queues && !aq->is_dirty && !lead_has_checks(d) && !sync_is_running(d))
+        alert_queue_free(d, aq);
 }
 
 void kap_replog_drop_topic(struct kap_replog *d, struct kap_str topic)
 {
-    delivery_enter(d);
-    if (d->view.role == LEADS)
+    replog_enter(d);
+    if (d->view.role == ROLE_LEADER)
         log_append(d, LOG_TOPIC, topic);
-    topic_forget(d, topic, d->log.last, true);
+    log_drop_topic(d, topic, d->log.last, true);
 }
 
 /* ---- members ---- */
 
-static struct peer *free_place(struct kap_replog *d)
+static struct peer *find_free_slot(struct kap_replog *d)
 {
     if (d->npeers < KAP_COUNT(d->peers))
         return &d->peers[d->npeers++];
     for (size_t i = 0; i < d->npeers; i++)
-        if (!d->peers[i].listed) {
+        if (!d->peers[i].is_listed) {
             join_forget(&d->peers[i]);
             input_forget(&d->peers[i]);
             link_free(&d->peers[i].link);
@@ -240,24 +240,24 @@ static struct peer *free_place(struct kap_replog *d)
 
 static struct peer *list_peer(struct kap_replog *d, struct kap_str id)
 {
-    struct peer *p = peer_named(d, id);
-    if (!p && (p = free_place(d))) {
+    struct peer *p = peer_by_id(d, id);
+    if (!p && (p = find_free_slot(d))) {
         *p = (struct peer){ .id_hash = kap_str_hash(id) };
         snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(id));
         link_reset(&p->link);
     }
-    if (p && !p->listed) {
-        p->listed = true;
+    if (p && !p->is_listed) {
+        p->is_listed = true;
         p->listed_at = d->now;
-        link_greet(p);
+        link_schedule_header(p);
     }
     return p;
 }
 
-void kap_replog_members(struct kap_replog *d, const struct kap_member_life *members, size_t n)
+void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *members, size_t n)
 {
-    delivery_enter(d);
-    bool still[KAP_MEMBERS_MAX] = { false };
+    replog_enter(d);
+    bool is_still_listed[KAP_MEMBERS_MAX] = { false };
     bool is_defined = true;
     d->nlisted = 0;
     for (size_t i = 0; i < n; i++) {
@@ -268,24 +268,25 @@ void kap_replog_members(struct kap_replog *d, const struct kap_member_life *memb
         struct peer *p = list_peer(d, members[i].id);
         if (!p)
             continue;
-        still[p - d->peers] = true;
+        is_still_listed[p - d->peers] = true;
         d->nlisted++;
         kap_failure_report_update(&p->failure, &members[i], d->now);
         /* New definitions, such as the end of a silence, may arrive before the first message of the other view. */
-        if (members[i].linked && !p->linked && view_misses(d, p) && view_is_cut_off(d) && p->contact.process)
-            d->listens_until = d->now + LISTEN_NS;
-        p->linked = members[i].linked;
+        if (members[i].linked && !p->is_connected && view_is_peer_missing(d, p) && view_is_cut_off(d) &&
+            p->contact.process)
+            d->passive_until = d->now + PASSIVE_NS;
+        p->is_connected = members[i].linked;
     }
     for (size_t i = 0; i < d->npeers; i++)
-        d->peers[i].listed = still[i];
-    d->defined = d->defined || is_defined;
+        d->peers[i].is_listed = is_still_listed[i];
+    d->has_definitions = d->has_definitions || is_defined;
     view_tick(d);
-    commit(d);
+    commit_events(d);
 }
 
 void kap_replog_leave(struct kap_replog *d)
 {
-    delivery_enter(d);
+    replog_enter(d);
     view_begin_leaving(d);
     proposals_flush(d);
     view_tick(d);
@@ -295,21 +296,21 @@ uint64_t kap_replog_flush(struct kap_replog *d)
 {
     if (!d->proposals.first || !has_rule(d, KAP_REPLOG_STATE_GAP))
         return 0;
-    delivery_input(d);
+    replog_enter_with_work(d);
     proposals_flush(d);
-    const uint64_t number = kap_replog_command(d, KAP_STR(""));
+    const uint64_t number = kap_replog_send_command(d, KAP_STR(""));
     return number ? number : UINT64_MAX;
 }
 
-void kap_replog_stay(struct kap_replog *d)
+void kap_replog_cancel_leave(struct kap_replog *d)
 {
-    delivery_enter(d);
-    view_stay(d);
+    replog_enter(d);
+    view_cancel_leaving(d);
 }
 
 void kap_replog_detach(struct kap_replog *d)
 {
-    delivery_enter(d);
+    replog_enter(d);
     log_drop_pending(d);
     while (d->proposals.first)
         proposal_free(d, d->proposals.first);
@@ -318,34 +319,34 @@ void kap_replog_detach(struct kap_replog *d)
 /* ---- time ---- */
 
 /* All members have answered as its followers since it began to listen, so there is no other view. */
-static bool has_heard_all(const struct kap_replog *d)
+static bool have_all_responded(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].listed && d->peers[i].contact.answered_at < d->listens_until - LISTEN_NS)
+        if (d->peers[i].is_listed && d->peers[i].contact.echoed_at < d->passive_until - PASSIVE_NS)
             return false;
-    return d->view.role == LEADS;
+    return d->view.role == ROLE_LEADER;
 }
 
 /* After a burst the spare events are spread over the heap, and each keeps a page in memory. */
-static void free_spares(struct kap_replog *d)
+static void trim_free_lists(struct kap_replog *d)
 {
-    if (d->now < d->frees_spares_at)
+    if (d->now < d->trim_free_lists_at)
         return;
-    d->frees_spares_at = d->now + KAP_S;
-    kap_free_list_free(&d->pending.spares);
-    kap_free_list_free(&d->proposals.spares);
+    d->trim_free_lists_at = d->now + KAP_S;
+    kap_free_list_free(&d->pending.free_list);
+    kap_free_list_free(&d->proposals.free_list);
 }
 
-static int64_t spares_deadline(const struct kap_replog *d)
+static int64_t free_lists_deadline(const struct kap_replog *d)
 {
-    return d->pending.spares.n || d->proposals.spares.n ? d->frees_spares_at : INT64_MAX;
+    return d->pending.free_list.n || d->proposals.free_list.n ? d->trim_free_lists_at : INT64_MAX;
 }
 
 void kap_replog_tick(struct kap_replog *d)
 {
-    delivery_enter(d);
-    if (d->now < d->listens_until && has_heard_all(d))
-        d->listens_until = 0;
+    replog_enter(d);
+    if (d->now < d->passive_until && have_all_responded(d))
+        d->passive_until = 0;
     link_tick(d);
     view_tick(d);
     weight_tick(d);
@@ -354,25 +355,25 @@ void kap_replog_tick(struct kap_replog *d)
     commands_tick(d);
     calls_tick(d);
     proposals_tick(d);
-    commit(d);
+    commit_events(d);
     log_tick(d);
     store_tick(d);
-    sources_forget(d);
-    free_spares(d);
+    sources_expire(d);
+    trim_free_lists(d);
     sync_tick(d);
     link_flush(d);
     d->ticked_at = d->now;
-    delivery_check(d);
-    if (d->input.reader.ticked)
-        d->input.reader.ticked(d->input.reader.ctx);
+    replog_check_invariants(d);
+    if (d->input.reader.on_tick)
+        d->input.reader.on_tick(d->input.reader.ctx);
 }
 
 int64_t kap_replog_deadline(const struct kap_replog *d)
 {
     const int64_t times[] = { link_deadline(d),  view_deadline(d),  proposals_deadline(d),
                               store_deadline(d), sync_deadline(d),  lead_deadline(d),
-                              input_deadline(d), calls_deadline(d), spares_deadline(d) };
-    int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
+                              input_deadline(d), calls_deadline(d), free_lists_deadline(d) };
+    int64_t at = d->is_tick_due ? d->now : d->config.forget_ns > 0 ? d->sources.sweep_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);
     return at;
@@ -381,15 +382,15 @@ int64_t kap_replog_deadline(const struct kap_replog *d)
 static int64_t lease_end(const struct kap_replog *d)
 {
     int64_t until = INT64_MAX;
-    if (d->view.role == FOLLOWS) /* for deliveries that the leader asks this member for */
+    if (d->view.role == ROLE_FOLLOWER) /* for deliveries that the leader asks this member for */
         for (size_t i = 0; i < d->npeers; i++)
             if (d->peers[i].contact.process == d->view.leader)
-                return d->peers[i].contact.answered_at + KAP_LEASE_NS;
-    if (d->view.role != LEADS || view_wait_ns(d) == INT64_MAX)
+                return d->peers[i].contact.echoed_at + KAP_LEASE_NS;
+    if (d->view.role != ROLE_LEADER || view_delivery_delay_ns(d) == INT64_MAX)
         return 0;
     for (size_t i = 0; i < d->npeers; i++)
         if (view_has(d, d->peers[i].contact.process))
-            until = KAP_MIN(until, view_trusts_until(d, &d->peers[i]));
+            until = KAP_MIN(until, view_lease_until(d, &d->peers[i]));
     return until;
 }
 
@@ -412,14 +413,14 @@ struct kap_replog_stats kap_replog_stats(const struct kap_replog *d)
 {
     struct kap_replog_stats s = d->stats;
     s.records = d->sources.by_key.n;
-    s.states = d->pending.chains.n;
+    s.states = d->pending.alert_queues.n;
     for (size_t i = 0; i < d->npeers; i++)
-        s.link_bytes += d->peers[i].link.waits;
+        s.link_bytes += d->peers[i].link.unacked_bytes;
     s.at_risk = d->view.n > 1 ? 0 : d->pending.nunstored;
-    s.backlog = d->view.n < 2 ? 0 : s.pending + (d->view.role == LEADS ? 0 : s.proposals);
-    s.unconfirmed = d->view.role == LEADS ? d->log.last - d->lead.stable : s.proposals;
-    s.busy = d->pending.under_way + (d->view.leaving && (!d->view.left || link_is_busy(d)));
-    s.leads = d->view.role == LEADS;
+    s.backlog = d->view.n < 2 ? 0 : s.pending + (d->view.role == ROLE_LEADER ? 0 : s.proposals);
+    s.unconfirmed = d->view.role == ROLE_LEADER ? d->log.last - d->lead.stable_index : s.proposals;
+    s.busy = d->pending.nin_progress + (d->view.is_leaving && (!d->view.has_left || link_is_busy(d)));
+    s.leads = d->view.role == ROLE_LEADER;
     s.will_store = store_deadline(d) != INT64_MAX;
     s.view = d->view.number;
     return s;
@@ -438,7 +439,7 @@ struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const 
     d->config.max_pending = config->max_pending ? config->max_pending : 1000000;
     kap_random_seed(&d->random, config->seed);
     d->process = kap_random_u64(&d->random) | 1;
-    delivery_enter(d);
+    replog_enter(d);
     d->started_at = d->ticked_at = d->now;
     d->named.d = d;
     view_init(d);
@@ -450,7 +451,7 @@ struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const 
     return d;
 }
 
-static void free_all(struct kap_map *m)
+static void free_map_and_values(struct kap_map *m)
 {
     size_t i = 0;
     void *value;
@@ -465,7 +466,7 @@ void kap_replog_free(struct kap_replog *d)
         return;
     while (d->proposals.first)
         proposal_free(d, d->proposals.first);
-    kap_free_list_free(&d->proposals.spares);
+    kap_free_list_free(&d->proposals.free_list);
     pending_done(d);
     log_done(d);
     for (size_t i = 0; i < d->npeers; i++) {
@@ -479,10 +480,10 @@ void kap_replog_free(struct kap_replog *d)
     input_done(d);
     kap_free((void *)d->named.v);
     kap_buf_done(&d->named.note);
-    free_all(d->handlers);
-    free_all(d->routes);
-    kap_buf_done(&d->blob);
-    kap_buf_done(&d->text);
+    free_map_and_values(d->handlers);
+    free_map_and_values(d->routes);
+    kap_buf_done(&d->scratch);
+    kap_buf_done(&d->message_scratch);
     kap_free(d);
 }
 
@@ -505,29 +506,29 @@ void kap_replog_load_position(struct kap_replog *d, struct kap_str blob)
 /* Data that members received while others were down are sent to those again after a restart. If all members were
  * restarted, only the disk shows that these events are old. Events after the stored position may be lost, and are
  * accepted again. */
-static void recall_record(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index)
+static void restore_record(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index)
 {
-    if (latest->derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
+    if (latest->is_derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
         return;
-    const struct record record = { .message_ns = latest->time_ns,
-                                   .raised_ns = latest->raised_ns,
-                                   .newest = { latest->time_ns, 1 },
-                                   .level = (int8_t)latest->level,
-                                   .known = true,
-                                   .is_loaded = true };
-    source_set_record(source_of(d, latest->source), &record, index);
+    const struct source_record record = { .message_ns = latest->time_ns,
+                                          .raised_ns = latest->raised_ns,
+                                          .newest_id = { latest->time_ns, 1 },
+                                          .level = (int8_t)latest->level,
+                                          .has_event = true,
+                                          .is_loaded = true };
+    source_set_record(source_get(d, latest->source), &record, index);
 }
 
 void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index,
                            struct kap_str blob)
 {
-    struct chain *c = chain_of(d, latest->topic, latest->id);
-    recall_record(d, latest, index);
+    struct alert_queue *aq = alert_queue_get(d, latest->topic, latest->id);
+    restore_record(d, latest, index);
     log_note_restart(d);
-    d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    c->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
-    c->time_ns = latest->time_ns;
-    c->output = (struct output_id){ latest->time_ns, 1 };
+    d->io.state_set(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
+    aq->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
+    aq->time_ns = latest->time_ns;
+    aq->output_id = (struct output_id){ latest->time_ns, 1 };
 }
 
 void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
@@ -536,44 +537,45 @@ void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *
     struct reader r = { .in = meta };
     uint64_t index = d->log.last;
     log_note_restart(d);
-    struct report report = { .at = { ev->time_ns, ev->nth + 1 },
-                             .message_ns = ev->time_ns,
-                             .raised_ns = ev->raised_ns,
-                             .level = ev->level,
-                             .previous = ev->previous,
-                             .tells_changes = ev->tells_changes,
-                             .is_loaded = true };
+    struct event_report report = { .output_id = { ev->time_ns, ev->nth + 1 },
+                                   .message_ns = ev->time_ns,
+                                   .raised_ns = ev->raised_ns,
+                                   .level = ev->level,
+                                   .previous = ev->previous,
+                                   .reports_changes = ev->reports_changes,
+                                   .is_loaded = true };
     if (meta.n && get_bytes(&r, 1).p[0] == META_VERSION) {
         index = get_number(&r);
-        report.at.n = (uint32_t)get_number(&r);
+        report.output_id.n = (uint32_t)get_number(&r);
         report.ordinal = r.in.n ? (uint32_t)get_number(&r) : 0;
-        report.at.time_ns = r.in.n ? get_signed(&r) : ev->time_ns;
+        report.output_id.time_ns = r.in.n ? get_signed(&r) : ev->time_ns;
     }
     const char *names[HANDLERS_MAX];
     const size_t n = KAP_MIN(nhandlers, KAP_COUNT(names));
     for (size_t i = 0; i < n; i++)
-        names[i] = handler_name(d, handlers[i]);
-    struct pending *e = pending_new(d, NULL, ev, &report, index, names, n);
+        names[i] = intern_handler(d, handlers[i]);
+    struct pending_event *e = pending_new(d, NULL, ev, &report, index, names, n);
     if (e)
-        pending_is_stored(d, e);
+        pending_mark_stored(d, e);
 }
 
 /* An event may be on the disk without the state that it led to. An alert node would then raise it again. The record follows
  * the state: with the level before this event, the next one would count as no change. */
-void kap_replog_loaded(struct kap_replog *d)
+void kap_replog_finish_loading(struct kap_replog *d)
 {
-    for (const struct pending *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;
+    for (const struct pending_event *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;
          e = e->next) {
-        struct chain *c = e->chain;
-        const bool is_later = c->index ? e->index >= c->index && e->ev.time_ns > c->time_ns : e->index > d->log.last;
+        struct alert_queue *aq = e->alert_queue;
+        const bool is_later = aq->index ? e->index >= aq->index && e->ev.time_ns > aq->time_ns : e->index > d->log.last;
         if (!is_later)
             continue;
         d->io.state_from_event(d->io.ctx, &e->ev);
-        chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), (struct latest){ e->ev.time_ns, e->report.at });
-        if (e->ev.derived)
+        alert_queue_note_change(d, aq, KAP_MIN(e->index, d->log.last + 1),
+                                (struct latest_event_state){ e->ev.time_ns, e->report.output_id });
+        if (e->ev.is_derived)
             continue;
-        struct source *s = source_of(d, e->ev.source);
-        struct record record = s->record;
+        struct source *s = source_get(d, e->ev.source);
+        struct source_record record = s->record;
         record_accept(&record, &e->report, 0);
         source_set_record(s, &record, KAP_MIN(e->index, d->log.last));
     }

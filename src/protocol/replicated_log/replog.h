@@ -48,32 +48,32 @@ struct kap_replog_event {
     bool is_single;   /* no other member raises it */
     /* The level depends on this source alone, and each change of it raises an event. Replicas may see the same
      * change at different data times. */
-    bool tells_changes;
-    bool derived; /* made of accepted events, not of data: every member makes it, and the leader's is enough */
-    bool again;   /* a repetition, as older events may have arrived after it: for handlers only */
-    bool is_owed; /* of a repetition: if a merge drops it, the driver repeats it, and no other handler is concerned */
-    void *form;   /* the driver's, which frees it with release(); NULL: there is only the blob */
+    bool reports_changes;
+    bool is_derived;    /* made of accepted events, not of data: every member makes it, and the leader's is enough */
+    bool is_repetition; /* a repetition, as older events may have arrived after it: for handlers only */
+    bool stays_due; /* of a repetition: if a merge drops it, the driver repeats it, and no other handler is concerned */
+    void *decoded;  /* the driver's, which frees it with release(); NULL: there is only the blob */
     /* Bytes for the driver. Of a submitted event they reach accept() on the leader, and must live as long as the form. On
-     * followers they are those of kap_replog_note(). */
+     * followers they are those of kap_replog_note_buffer(). */
     struct kap_str note;
     /* Set on followers: the leader has decided whether a silence holds the event back. */
-    bool is_decided, held_back;
+    bool is_decided, is_muted;
     /* Set when it is accepted: */
     struct kap_replog_key key;
     uint32_t nth;   /* among otherwise equal events */
     uint64_t index; /* its position in the log: later events have higher ones */
-    struct kap_str blob;
+    struct kap_str encoded;
     /* Set when it is delivered: */
-    int64_t since_ns; /* when it was accepted, by the clock */
-    unsigned failed;  /* attempts of this member */
+    int64_t accepted_ns; /* when it was accepted, by the clock */
+    unsigned failures;   /* attempts of this member */
 };
 
 /* accept() adds the handlers that are to get the event. */
 struct kap_replog_handlers;
 void kap_replog_add_handler(struct kap_replog_handlers *to, struct kap_str handler);
-void kap_replog_hold_back(struct kap_replog_handlers *to); /* a silence holds the event back */
+void kap_replog_mark_muted(struct kap_replog_handlers *to); /* a silence holds the event back */
 /* The buffer for what followers need to apply the leader's decision. NULL: this member follows, or no other reads the log. */
-struct kap_buf *kap_replog_note(struct kap_replog_handlers *to);
+struct kap_buf *kap_replog_note_buffer(struct kap_replog_handlers *to);
 
 enum kap_delivery_verdict {
     KAP_DELIVERY_SENT,    /* the endpoint accepted it */
@@ -127,9 +127,9 @@ struct kap_replog_merge {
     bool has_delivered; /* the joining member has kept running, and has delivered an event of this ID since then */
 };
 
-struct kap_replog_parting {       /* of a member that has lost a partition */
-    int64_t wall_ns;              /* when it last heard the winner */
-    int64_t resubmitted_after_ns; /* The winner gets its points after this position. */
+struct kap_replog_partition_start { /* of a member that has lost a partition */
+    int64_t wall_ns;                /* when it last heard the winner */
+    int64_t resubmitted_after_ns;   /* The winner gets its points after this position. */
 };
 
 struct kap_replog_io {
@@ -145,29 +145,30 @@ struct kap_replog_io {
     /* a form made of ev->blob; NULL: it cannot be read */
     void *(*decode)(void *ctx, const struct kap_replog_event *ev);
     /* the form of the ID's latest event, or NULL */
-    void *(*latest)(void *ctx, struct kap_str topic, struct kap_str id);
+    void *(*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
     bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id); /* whether the ID has a problem; may be NULL */
     /* Whether another run of the same task and group has raised the ID's latest event, and is past this one. The runs are
      * different sources, so their output IDs do not tell. Within one log only a later run is past it, as a new run may get late
      * points. May be NULL. */
     bool (*is_superseded)(void *ctx, const struct kap_replog_event *ev, bool is_of_other_log);
     /* Whether the winner of a partition raises this event itself, if it is true. It has a form or a blob. NULL: always. */
-    bool (*is_judged_again)(void *ctx, const struct kap_replog_event *ev, const struct kap_replog_parting *parting);
+    bool (*is_recomputed)(void *ctx, const struct kap_replog_event *ev,
+                          const struct kap_replog_partition_start *partition_start);
     /* Whether the handler also succeeds on a machine without a network. NULL: none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);
     /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
      * back. May be NULL. */
-    void (*accepted_again)(void *ctx, const struct kap_replog_event *ev, const char *const *handlers, size_t n);
+    void (*accept_repetition)(void *ctx, const struct kap_replog_event *ev, const char *const *handlers, size_t n);
     /* On each member: a delivery has ended at this time of the leader's wall clock. May be NULL. */
-    void (*ended)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler,
-                  enum kap_delivery_verdict verdict, int64_t wall_ns);
+    void (*delivery_ended)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler,
+                           enum kap_delivery_verdict verdict, int64_t wall_ns);
     /* NULL: all */
-    enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
+    enum kap_delivery_keeps (*keep_policy)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
     /* Whether `former` was removed and `handler` has its destination. Their events then arrive in one order. May be NULL. */
-    bool (*succeeds)(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former);
-    void (*release)(void *ctx, void *form);
+    bool (*is_successor)(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former);
+    void (*release)(void *ctx, void *decoded);
     /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
-     * kap_replog_outcome(). */
+     * kap_replog_report_outcome(). */
     void (*deliver)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
     /* Cancels a delivery, unless the event was already sent. */
     bool (*withdraw)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
@@ -180,13 +181,13 @@ struct kap_replog_io {
     bool (*state_merge)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
                         struct kap_replog_merge how);
     /* The leader has executed this member's commands up to that number. May be NULL. */
-    void (*executed)(void *ctx, uint64_t number);
+    void (*commands_executed)(void *ctx, uint64_t number);
     /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
     void (*state_from_event)(void *ctx, const struct kap_replog_event *ev);
     /* The leader lists what its internal handlers have collected, and a joining member takes each item at the same
      * position of the log. False: the item is damaged. Both may be NULL. */
     void (*each_collected)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx);
-    bool (*take_collected)(void *ctx, struct kap_str item);
+    bool (*receive_collected)(void *ctx, struct kap_str item);
     void (*topic_drop)(void *ctx, struct kap_str topic); /* another member deleted it */
     void (*store)(void *ctx, const struct kap_replog_store *op);
     void (*notice)(void *ctx, const struct kap_replog_notice *n);
@@ -226,8 +227,8 @@ struct kap_replog_config {
     int64_t delay_ns;
     int64_t forget_ns;  /* event IDs and series that were OK and without events for this long are forgotten; 0: never */
     size_t max_pending; /* events; 0: 1,000,000 */
-    bool persist_states; /* [alert] persist-topics */
-    uint32_t without;    /* disabled rules, a bit for each */
+    bool persist_states;     /* [alert] persist-topics */
+    uint32_t disabled_rules; /* disabled rules, a bit for each */
 };
 
 struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const struct kap_replog_io *io);
@@ -241,7 +242,7 @@ void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *
 /* ev->key as it was stored; meta: "" for events of an earlier format. Takes the form. */
 void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
                            const struct kap_str *handlers, size_t nhandlers);
-void kap_replog_loaded(struct kap_replog *d); /* after all of that */
+void kap_replog_finish_loading(struct kap_replog *d); /* after all of that */
 
 /* The event and outcomes are processed by the next kap_replog_tick(), which is due at once, so that one call
  * processes many. Takes the form, also on failure. KAP_ELIMIT: too many events are pending. */
@@ -259,30 +260,30 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
 
 /* Sends a command to the driver of the leader, and to each later leader until one has executed it. So commands must be
  * idempotent. They keep their order. Returns its number for executed(); 0: too many are pending. */
-uint64_t kap_replog_command(struct kap_replog *d, struct kap_str command);
+uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command);
 /* On the leader: the next command, borrowed until kap_replog_command_done(). False: there is none. */
 bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret);
 void kap_replog_command_done(struct kap_replog *d);
 
 /* Whether this member leads, has no incomplete changes of a joining member, and is not about to merge with another view. Only
  * then may its driver act on states. */
-bool kap_replog_decides(const struct kap_replog *d);
-bool kap_replog_is_read(const struct kap_replog *d); /* other members read the log */
+bool kap_replog_may_decide(const struct kap_replog *d);
+bool kap_replog_is_replicated(const struct kap_replog *d); /* other members read the log */
 bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
 void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id); /* with the next ones */
-void kap_replog_message(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
+void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
 /* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. If
  * it was sent, it may have arrived after later ones. */
-bool kap_replog_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
-                        enum kap_delivery_verdict verdict);
+bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
+                               enum kap_delivery_verdict verdict);
 /* An event of this ID has left after its lease may have ended. If another view has delivered one meanwhile, the newest is sent again. */
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);
 /* During ended(): the delivery of the ID `carrier`, which has no state, counts as one of `id` too. */
-void kap_replog_note_carried(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str carrier);
+void kap_replog_note_grouped(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str group_id);
 
 /* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
  * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */
-void kap_replog_members(struct kap_replog *d, const struct kap_member_life *members, size_t n);
+void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *members, size_t n);
 /* The driver has deleted the state of this ID. */
 void kap_replog_forget(struct kap_replog *d, struct kap_str topic, struct kap_str id);
 /* The driver has deleted the topic. Only a deletion on the leader reaches the other members. */
@@ -291,7 +292,7 @@ void kap_replog_drop_topic(struct kap_replog *d, struct kap_str topic);
 /* This member leaves: it starts no deliveries and hands over the lead. It has left when kap_replog_stats().busy
  * is 0. */
 void kap_replog_leave(struct kap_replog *d);
-void kap_replog_stay(struct kap_replog *d);
+void kap_replog_cancel_leave(struct kap_replog *d);
 /* Before the state of a task is handed over: its receiver does not raise the events in it, and its later events would make them old.
  * The log has the events that were submitted so far when executed() has reached the returned number. */
 uint64_t kap_replog_flush(struct kap_replog *d);
@@ -308,7 +309,7 @@ struct kap_replog_lease {
     int64_t until_ns; /* no event is sent after this time */
     /* others may have delivered the event, and may be heard again soon: its endpoint must have been reachable for
      * this long.. */
-    int64_t careful_ns;
+    int64_t reachable_ns;
     int64_t since_ns; /* ..after this time, when the others were missed */
 };
 struct kap_replog_lease kap_replog_lease(const struct kap_replog *d);
@@ -318,7 +319,7 @@ enum kap_replog_side {
     KAP_REPLOG_MAJORITY,
     KAP_REPLOG_HALF,
     KAP_REPLOG_MINORITY,
-    KAP_REPLOG_GIVES_WAY, /* to another view, until its tasks have stopped for the merge */
+    KAP_REPLOG_LOSING, /* to another view, until its tasks have stopped for the merge */
 };
 enum kap_replog_side kap_replog_get_side(const struct kap_replog *d);
 

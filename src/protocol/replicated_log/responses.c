@@ -5,7 +5,7 @@
 
 struct response_data {
     struct response_data *newer;
-    struct response *of; /* NULL: the bytes were freed early */
+    struct response *response; /* NULL: the bytes were freed early */
     int64_t added_at;
     struct kap_buf bytes;
 };
@@ -39,13 +39,13 @@ static void free_bytes(struct responses *all, struct response *r)
         return;
     all->data_bytes -= data->bytes.cap;
     kap_buf_done(&data->bytes);
-    data->of = NULL;
+    data->response = NULL;
 }
 
 static void drop_oldest_data(struct responses *all)
 {
     struct response_data *data = all->oldest_data;
-    free_bytes(all, data->of);
+    free_bytes(all, data->response);
     all->oldest_data = data->newer;
     kap_free(data);
 }
@@ -60,7 +60,7 @@ void responses_set_data(struct responses *all, struct response *r, struct kap_bu
     while (all->oldest_data && all->data_bytes + data->cap > KAP_RESPONSES_BYTES)
         drop_oldest_data(all);
     r->data = KAP_NEW(struct response_data);
-    *r->data = (struct response_data){ .of = r, .added_at = now, .bytes = *data };
+    *r->data = (struct response_data){ .response = r, .added_at = now, .bytes = *data };
     *(all->oldest_data ? &all->newest_data->newer : &all->oldest_data) = r->data;
     all->newest_data = r->data;
     all->data_bytes += data->cap;

@@ -14,14 +14,14 @@ struct response {
     struct response *newer;
     uint64_t key;
     int64_t added_at;
-    uint64_t owner; /* the process that makes the call, or has made it; 0: none does */
-    int64_t due_at; /* then the call may be assigned to another one */
+    uint64_t owner;      /* the process that makes the call, or has made it; 0: none does */
+    int64_t reassign_at; /* then the call may be assigned to another one */
     int64_t code;
     uint64_t size;              /* of the data that the owner got */
     struct response_data *data; /* NULL: this member does not have them */
     uint64_t caller;            /* that has had such a call last on this member.. */
     uint32_t repeats;           /* ..and how often before */
-    enum __attribute__((packed)) { AWAITED, RECEIVED_HERE, LOGGED } step;
+    enum __attribute__((packed)) { RESPONSE_AWAITED, RESPONSE_LOCAL, RESPONSE_LOGGED } state;
     bool was_released;
 };
 

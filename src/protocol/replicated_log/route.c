@@ -3,27 +3,27 @@
  * keeps control of order and retries. */
 #include "protocol/replicated_log/impl.h"
 
-enum { FAILURES = 4 };
+enum { FAILURES_MAX = 4 };
 #define ALL_FAILED_NS (15 * KAP_S) /* before the others are asked again */
 
 struct route {         /* to a handler of a topic */
     unsigned failures; /* of this member, in a row */
     uint64_t member;   /* process that reaches the endpoint; 0: this one, as far as is known */
     size_t next;       /* position in the view of the member to be asked next */
-    int64_t rest_until;
+    int64_t paused_until;
 };
 
-static struct route *route_of(struct kap_replog *d, const struct target *t, bool make)
+static struct route *get_route(struct kap_replog *d, const struct pending_delivery *delivery, bool should_create)
 {
-    if (!make && kap_map_len(d->routes) == 0)
+    if (!should_create && kap_map_len(d->routes) == 0)
         return NULL;
-    kap_buf_reset(&d->text);
-    kap_buf_add(&d->text, t->pending->ev.topic);
-    kap_buf_addc(&d->text, '\0');
-    kap_buf_adds(&d->text, t->handler);
-    const struct kap_str name = kap_buf_str(&d->text);
+    kap_buf_reset(&d->message_scratch);
+    kap_buf_add(&d->message_scratch, delivery->event->ev.topic);
+    kap_buf_addc(&d->message_scratch, '\0');
+    kap_buf_adds(&d->message_scratch, delivery->handler);
+    const struct kap_str name = kap_buf_str(&d->message_scratch);
     struct route *route = kap_map_get(d->routes, name);
-    if (!route && make) {
+    if (!route && should_create) {
         route = KAP_NEW(struct route);
         route->next = 1;
         kap_map_put(d->routes, name, route);
@@ -31,34 +31,34 @@ static struct route *route_of(struct kap_replog *d, const struct target *t, bool
     return route;
 }
 
-static void send_key(struct peer *to, enum part part, const struct target *t)
+static void send_delivery_id(struct peer *to, enum part part, const struct pending_delivery *delivery)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_key(&b, t->pending->ev.key);
-    put_text(&b, kap_str(t->handler));
-    link_part(to, part, kap_buf_str(&b));
+    put_key(&b, delivery->event->ev.key);
+    put_text(&b, kap_str(delivery->handler));
+    link_add_part(to, part, kap_buf_str(&b));
 }
 
-static void ask_to_deliver(struct kap_replog *d, struct peer *p, struct target *t)
+static void ask_to_deliver(struct kap_replog *d, struct peer *p, struct pending_delivery *delivery)
 {
-    target_start(d, t, p->contact.process);
-    send_key(p, PART_TRY, t);
+    delivery_start(d, delivery, p->contact.process);
+    send_delivery_id(p, PART_DELIVER, delivery);
 }
 
 /* The member that reached the endpoint has failed: all are asked again. */
 static void ask_all_again(struct route *route)
 {
-    *route = (struct route){ .failures = FAILURES, .next = 1 };
+    *route = (struct route){ .failures = FAILURES_MAX, .next = 1 };
 }
 
-bool route_elsewhere(struct kap_replog *d, struct target *t)
+bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    struct route *route = route_of(d, t, false);
+    struct route *route = get_route(d, delivery, false);
     if (!route || !route->member)
         return false;
-    struct peer *p = peer_of_process(d, route->member);
+    struct peer *p = peer_by_process(d, route->member);
     if (p && view_has(d, p->contact.process))
-        ask_to_deliver(d, p, t);
+        ask_to_deliver(d, p, delivery);
     else
         ask_all_again(route);
     return route->member;
@@ -67,103 +67,106 @@ bool route_elsewhere(struct kap_replog *d, struct target *t)
 static struct peer *next_member(struct kap_replog *d, struct route *route)
 {
     while (route->next < d->view.n) {
-        struct peer *p = peer_of_process(d, d->view.members[route->next++].process);
-        if (p && !p->contact.status.leaves)
+        struct peer *p = peer_by_process(d, d->view.members[route->next++].process);
+        if (p && !p->contact.status.is_ready_to_leave)
             return p;
     }
     route->next = 1;
-    route->rest_until = d->now + ALL_FAILED_NS;
+    route->paused_until = d->now + ALL_FAILED_NS;
     return NULL;
 }
 
-void route_failed(struct kap_replog *d, struct target *t, bool is_unreached)
+void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached)
 {
-    struct route *route = route_of(d, t, true);
-    route->failures += is_unreached ? FAILURES : 1;
-    struct peer *p = peer_of_process(d, route->member);
-    if (!p && has_rule(d, KAP_REPLOG_OTHER_ROUTE) && route->failures >= FAILURES && d->now >= route->rest_until &&
+    struct route *route = get_route(d, delivery, true);
+    route->failures += is_unreached ? FAILURES_MAX : 1;
+    struct peer *p = peer_by_process(d, route->member);
+    if (!p && has_rule(d, KAP_REPLOG_OTHER_ROUTE) && route->failures >= FAILURES_MAX && d->now >= route->paused_until &&
         d->view.n > 1)
         p = next_member(d, route);
-    if (p && lead_withdraw(d, t))
-        ask_to_deliver(d, p, t);
+    if (p && lead_withdraw(d, delivery))
+        ask_to_deliver(d, p, delivery);
 }
 
-void route_worked(struct kap_replog *d, const struct target *t)
+void route_note_reached(struct kap_replog *d, const struct pending_delivery *delivery)
 {
-    struct route *route = route_of(d, t, false);
+    struct route *route = get_route(d, delivery, false);
     if (route)
         *route = (struct route){ .next = 1 };
 }
 
 /* The leader asks this member to deliver. */
-void route_on_try(struct kap_replog *d, struct peer *from, struct reader *r)
+void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
     const struct kap_str handler = get_text(r);
-    struct target *t = r->bad || d->view.leader != from->contact.process
-                           ? NULL
-                           : target_find(d, key, handler_name(d, handler));
-    if (t && t->state == WAITS && !t->ended && !d->view.leaving && lead_deliver(d, t)) {
-        t->by = from->contact.process;
+    struct pending_delivery *delivery = r->bad || d->view.leader != from->contact.process
+                                            ? NULL
+                                            : delivery_find(d, key, intern_handler(d, handler));
+    if (delivery && delivery->state == DELIVERY_WAITING && !delivery->has_ended && !d->view.is_leaving &&
+        lead_deliver(d, delivery)) {
+        delivery->peer_process = from->contact.process;
         return;
     }
-    if (t && t->ended) { /* the leader did not receive the result */
-        send_key(from, PART_DELIVERED, t);
+    if (delivery && delivery->has_ended) { /* the leader did not receive the result */
+        send_delivery_id(from, PART_DELIVERED, delivery);
         return;
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_key(&b, key);
     put_text(&b, handler);
-    link_part(from, PART_FAILED, kap_buf_str(&b));
+    link_add_part(from, PART_DELIVERY_FAILED, kap_buf_str(&b));
 }
 
 /* This member failed to deliver what the leader had asked for. */
-void route_give_back(struct kap_replog *d, struct target *t)
+void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery)
 {
-    struct peer *leader = peer_of_process(d, t->by);
-    if (!lead_withdraw(d, t))
+    struct peer *leader = peer_by_process(d, delivery->peer_process);
+    if (!lead_withdraw(d, delivery))
         return;
-    t->by = 0;
+    delivery->peer_process = 0;
     if (leader)
-        send_key(leader, PART_FAILED, t);
+        send_delivery_id(leader, PART_DELIVERY_FAILED, delivery);
 }
 
 void route_on_failed(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
-    struct target *t = target_find(d, key, handler_name(d, get_text(r)));
-    if (r->bad || !t || t->state != UNDER_WAY || t->by != from->contact.process || d->view.role != LEADS)
+    struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, get_text(r)));
+    if (r->bad || !delivery || delivery->state != DELIVERY_IN_PROGRESS ||
+        delivery->peer_process != from->contact.process || d->view.role != ROLE_LEADER)
         return;
-    struct route *route = route_of(d, t, true);
+    struct route *route = get_route(d, delivery, true);
     if (route->member == from->contact.process)
         ask_all_again(route);
-    lead_take_back(d, t);
+    lead_take_back(d, delivery);
 }
 
-void route_succeeded(struct kap_replog *d, const struct peer *from, const struct target *t)
+void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery)
 {
-    if (t->state == UNDER_WAY && t->by == from->contact.process)
-        route_of(d, t, true)->member = from->contact.process;
+    if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process == from->contact.process)
+        get_route(d, delivery, true)->member = from->contact.process;
 }
 
-static void take_back(struct kap_replog *d, uint64_t process)
+static void take_back_deliveries(struct kap_replog *d, uint64_t process)
 {
-    for (struct pending *e = d->pending.under_way ? d->pending.oldest : NULL; e; e = e->next)
-        for (size_t i = 0; i < e->ntargets; i++) {
-            struct target *t = &e->targets[i];
-            if (t->state == UNDER_WAY && t->by && d->view.role == LEADS && (t->by == process || !view_has(d, t->by)))
-                lead_take_back(d, t);
+    for (struct pending_event *e = d->pending.nin_progress ? d->pending.oldest : NULL; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++) {
+            struct pending_delivery *delivery = &e->deliveries[i];
+            if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process && d->view.role == ROLE_LEADER &&
+                (delivery->peer_process == process || !view_has(d, delivery->peer_process)))
+                lead_take_back(d, delivery);
         }
 }
 
 /* Takes back deliveries from members that have left the view. */
 void route_members_changed(struct kap_replog *d)
 {
-    take_back(d, 0);
+    take_back_deliveries(d, 0);
 }
 
 /* It has forgotten what it was asked before it left the view. */
 void route_member_joined(struct kap_replog *d, const struct peer *p)
 {
-    take_back(d, p->contact.process);
+    take_back_deliveries(d, p->contact.process);
 }

@@ -3,7 +3,7 @@
 
 #include "base/small_alloc.h"
 
-#define QUIET_NS (5 * KAP_S) /* see struct record_context */
+#define IDLE_NS (5 * KAP_S) /* see struct record_context */
 
 static struct source *source_find(const struct kap_replog *d, struct kap_replog_key key)
 {
@@ -15,11 +15,11 @@ static struct source *source_find(const struct kap_replog *d, struct kap_replog_
 }
 
 /* The problem may last. A replica then reports a change to the level that the source had, which must not count as old. */
-void sources_note_end(struct kap_replog *d, const struct kap_replog_event *ev, const struct report *report,
-                      uint64_t index)
+void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
+                           uint64_t index)
 {
     const struct kap_replog_key key = { ev->source.hi, ev->source.lo ^ KAP_REPLOG_END_OF };
-    struct source *s = report->level == 0 && !report->tells_changes ? source_find(d, key) : NULL;
+    struct source *s = report->level == 0 && !report->reports_changes ? source_find(d, key) : NULL;
     if (s) {
         s->record.level = 0;
         s->record.index = (uint32_t)index;
@@ -28,56 +28,57 @@ void sources_note_end(struct kap_replog *d, const struct kap_replog_event *ev, c
 
 /* The level of a record counts only if the state of the ID agrees. Another run of the task may have changed that state on the
  * other side of a partition, and after a crash the record may come from a member whose state was older. */
-bool source_knows(const struct kap_replog *d, const struct source *s, const struct kap_replog_event *ev,
-                  const struct report *report)
+bool source_is_event_old(const struct kap_replog *d, const struct source *s, const struct kap_replog_event *ev,
+                         const struct event_report *report)
 {
     if (!has_rule(d, KAP_REPLOG_OUTPUT_ID))
         return false;
-    return record_has(&s->record, report) ||
+    return record_has_event(&s->record, report) ||
            (record_is_old(&s->record, report) &&
             (!d->io.is_open || d->io.is_open(d->io.ctx, ev->topic, ev->id) == (report->level != 0)));
 }
 
-struct report source_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev)
+struct event_report source_make_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev)
 {
-    const bool is_single = ev->is_single || (d->nlisted == 0 && d->view.role == LEADS);
-    struct report report = { .at = record_next(&s->record, &s->own, ev),
-                             .message_ns = ev->batch_ns ? ev->batch_ns : ev->time_ns,
-                             .raised_ns = ev->raised_ns,
-                             .level = ev->level,
-                             .previous = ev->previous,
-                             .tells_changes = ev->tells_changes && !is_single && has_rule(d, KAP_REPLOG_LEVEL),
-                             .derived = ev->derived,
-                             .is_of_batch = ev->batch_ns != 0 };
+    const bool is_single = ev->is_single || (d->nlisted == 0 && d->view.role == ROLE_LEADER);
+    struct event_report report = { .output_id = record_next_id(&s->record, &s->counter, ev),
+                                   .message_ns = ev->batch_ns ? ev->batch_ns : ev->time_ns,
+                                   .raised_ns = ev->raised_ns,
+                                   .level = ev->level,
+                                   .previous = ev->previous,
+                                   .reports_changes = ev->reports_changes && !is_single &&
+                                                      has_rule(d, KAP_REPLOG_LEVEL),
+                                   .is_derived = ev->is_derived,
+                                   .is_of_batch = ev->batch_ns != 0 };
     /* A crash may come between storing the events of a query and recording it as made. The next process makes it again. */
     const bool is_same_query = d->nlisted == 0 && !ev->is_single && s->record.is_loaded && ev->raised_ns &&
                                ev->raised_ns == s->record.raised_ns && ev->level == s->record.level;
-    if (!record_has(&s->record, &report) || (s->own.state == PACE_IN_STEP && !is_single) || is_same_query ||
-        !has_rule(d, KAP_REPLOG_RESUME))
+    if (!record_has_event(&s->record, &report) || (s->counter.state == COUNTER_IN_SYNC && !is_single) ||
+        is_same_query || !has_rule(d, KAP_REPLOG_RESUME))
         return report;
     const struct record_context context = {
-        .is_of_former_log = ev->raised_ns <= d->view.given_up_ns ||
-                            (ev->derived && ev->raised_ns <= d->input.resubmitted_ns),
+        .is_of_former_log = ev->raised_ns <= d->view.abandoned_ns ||
+                            (ev->is_derived && ev->raised_ns <= d->input.resubmitted_ns),
         .is_single = is_single,
-        .is_quiet = record_index(&s->record, d->log.last) <= log_last_at(d, d->now - QUIET_NS),
+        .is_idle = record_index(&s->record, d->log.last) <= log_last_at(d, d->now - IDLE_NS),
         .wall_ns = kap_clock_wall(d->config.clock),
     };
-    report.at = record_resume(&s->record, &s->own, ev, &context);
+    report.output_id = record_resume_id(&s->record, &s->counter, ev, &context);
     return report;
 }
 
-void source_set_record(struct source *s, const struct record *record, uint64_t index)
+void source_set_record(struct source *s, const struct source_record *record, uint64_t index)
 {
-    const uint8_t used = s->record.used;
-    const bool sent_apart = s->record.sent_apart;
+    const uint8_t used = s->record.used_sweep;
+    const bool sent_apart = s->record.was_sent_partitioned;
     s->record = *record;
-    s->record.sent_apart |= sent_apart;
-    s->record.used = used;
+    s->record.was_sent_partitioned |= sent_apart;
+    s->record.used_sweep = used;
     s->record.index = (uint32_t)index;
-    s->own.state = PACE_UNSURE;
+    s->counter.state = COUNTER_UNSURE;
 }
 
-struct source *source_of(struct kap_replog *d, struct kap_replog_key key)
+struct source *source_get(struct kap_replog *d, struct kap_replog_key key)
 {
     struct source *s = source_find(d, key);
     if (!s) {
@@ -85,37 +86,37 @@ struct source *source_of(struct kap_replog *d, struct kap_replog_key key)
         s->key = key;
         kap_table_add(&d->sources.by_key, key.lo, s);
     }
-    s->record.used = d->sources.forgets;
+    s->record.used_sweep = d->sources.sweeps;
     return s;
 }
 
-enum { FORGETS = 16 }; /* checks, within the time after which a source is forgotten */
+enum { SWEEPS = 16 }; /* checks, within the time after which a source is forgotten */
 
 /* Sources without events, such as removed hosts. Those whose last level is not OK stay. */
-void sources_forget(struct kap_replog *d)
+void sources_expire(struct kap_replog *d)
 {
-    if (d->now < d->sources.forget_at || d->config.forget_ns <= 0 || sync_is_under_way(d))
+    if (d->now < d->sources.sweep_at || d->config.forget_ns <= 0 || sync_is_running(d))
         return;
-    d->sources.forget_at = d->now + d->config.forget_ns / FORGETS;
-    d->sources.forgets++;
+    d->sources.sweep_at = d->now + d->config.forget_ns / SWEEPS;
+    d->sources.sweeps++;
     size_t i = 0;
     for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
-        if (s->first || s->record.level != 0 || (uint8_t)(d->sources.forgets - s->record.used) <= FORGETS)
+        if (s->first || s->record.level != 0 || (uint8_t)(d->sources.sweeps - s->record.used_sweep) <= SWEEPS)
             continue;
         kap_table_remove(&d->sources.by_key, s->key.lo, s);
         kap_small_free(s);
     }
     i = 0;
-    for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));)
-        if (c->is_carrier) /* The driver forgets only the IDs that have a state. */
-            kap_replog_forget(d, chain_topic(c), chain_id(c));
+    for (struct alert_queue *aq; (aq = kap_table_next(&d->pending.alert_queues, &i));)
+        if (aq->is_group) /* The driver forgets only the IDs that have a state. */
+            kap_replog_forget(d, alert_queue_topic(aq), alert_queue_id(aq));
     kap_table_fit(&d->sources.by_key);
-    chains_fit(d);
+    alert_queues_shrink(d);
 }
 
 void sources_init(struct kap_replog *d)
 {
-    d->sources.forget_at = d->now + d->config.forget_ns / FORGETS;
+    d->sources.sweep_at = d->now + d->config.forget_ns / SWEEPS;
 }
 
 void sources_done(struct kap_replog *d)

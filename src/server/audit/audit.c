@@ -17,7 +17,7 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#define MOST_BYTES (UINT64_C(64) << 20) /* of the journal */
+#define JOURNAL_MAX_BYTES (UINT64_C(64) << 20) /* of the journal */
 enum {
     DIFFERENCE_BYTES = 16 << 10, /* of a record; longer ones are cut */
     LOGGED_BYTES = 1 << 10,
@@ -48,7 +48,7 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
 
 /* --- records --- */
 
-static void keep(struct kap_audit *a, int64_t time_ns, struct kap_str json)
+static void append_to_journal(struct kap_audit *a, int64_t time_ns, struct kap_str json)
 {
     struct kap_error err;
     static struct kap_log_limit limit;
@@ -67,8 +67,8 @@ static json_t *to_json(struct kap_str s)
     return v ? v : json_string("(no UTF-8)");
 }
 
-static void record(struct kap_audit *a, const char *kind, struct kap_str id, const char *change,
-                   struct kap_str difference)
+static void write_record(struct kap_audit *a, const char *kind, struct kap_str id, const char *change,
+                         struct kap_str difference)
 {
     const struct kap_actor server = { KAP_STR("(server)"), KAP_STR("") };
     const struct kap_actor *who = kap_actor() ? kap_actor() : &server;
@@ -85,14 +85,14 @@ static void record(struct kap_audit *a, const char *kind, struct kap_str id, con
     kap_log(KAP_LOG_INFO, "audit", "definition changed", kap_kv_n("user", who->user), kap_kv_n("address", who->address),
             kap_kv_s("kind", kind), kap_kv_n("id", id), kap_kv_s("change", change),
             kap_kv_n("difference", kap_utf8_cut(kept, LOGGED_BYTES)));
-    keep(a, now_ns, kap_str(json));
+    append_to_journal(a, now_ns, kap_str(json));
     free(json);
     has_recorded = true;
 }
 
 void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const char *change)
 {
-    record(a, kind, kap_str(id), change, KAP_STR(""));
+    write_record(a, kind, kap_str(id), change, KAP_STR(""));
 }
 
 /* Tokens of subscriptions and logins are among the users, under names that no user can have. */
@@ -103,7 +103,7 @@ static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
 
 /* --- definitions --- */
 
-static void note_token(struct kap_audit *a, struct kap_str json, const char *change)
+static void record_token(struct kap_audit *a, struct kap_str json, const char *change)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     KAP_AUTO_BUF struct kap_buf details = { 0 };
@@ -117,32 +117,32 @@ static void note_token(struct kap_audit *a, struct kap_str json, const char *cha
     kap_buf_adds(&details, "\nexpires: ");
     kap_time_rfc3339nano(&details, t.expires_ns);
     kap_buf_addc(&details, '\n');
-    record(a, "token", kap_str(kap_arena_printf(arena, "%s/%s", t.user.name.p, t.name.p)), change,
-           kap_buf_str(&details));
+    write_record(a, "token", kap_str(kap_arena_printf(arena, "%s/%s", t.user.name.p, t.name.p)), change,
+                 kap_buf_str(&details));
 }
 
-static void note(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
-                 struct kap_str after)
+static void on_definition_changed(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
+                                  struct kap_str after)
 {
     struct kap_audit *a = ctx;
     KAP_AUTO_BUF struct kap_buf difference = { 0 };
     if (is_internal(kind, id)) {
-        note_token(a, after.n ? after : before, after.n ? "created" : "deleted");
+        record_token(a, after.n ? after : before, after.n ? "created" : "deleted");
         return;
     }
-    kap_audit_difference(a->opts.config, kind, id, before, after, &difference);
+    kap_audit_write_difference(a->opts.config, kind, id, before, after, &difference);
     if (before.n == 0 || after.n == 0 || difference.n)
-        record(a, kind_names[kind], id,
-               before.n == 0  ? "created"
-               : after.n == 0 ? "deleted"
-                              : "changed",
-               kap_buf_str(&difference));
+        write_record(a, kind_names[kind], id,
+                     before.n == 0  ? "created"
+                     : after.n == 0 ? "deleted"
+                                    : "changed",
+                     kap_buf_str(&difference));
 }
 
 /* --- other requests --- */
 
 /* Links contain a secret. What they change is a definition. */
-static bool is_recorded(const struct kap_request *rq)
+static bool should_record_request(const struct kap_request *rq)
 {
     const unsigned never = KAP_ROUTE_NO_AUDIT | KAP_FOR_READERS | KAP_FOR_WRITERS | KAP_FOR_LOGIN | KAP_FOR_LINKS;
     const bool reads = strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0;
@@ -170,7 +170,7 @@ static void write_values(const struct kap_request *rq, const char *names, const 
 }
 
 /* The kind is the first part of the path, the ID the rest. */
-static void note_call(struct kap_audit *a, const struct kap_request *rq)
+static void record_request(struct kap_audit *a, const struct kap_request *rq)
 {
     struct kap_str path = kap_request_path(rq);
     const size_t skipped = kap_str_has_prefix(path, KAP_STR(KAP_HTTP_BASE "/")) ? sizeof KAP_HTTP_BASE : 1;
@@ -187,20 +187,20 @@ static void note_call(struct kap_audit *a, const struct kap_request *rq)
         write_values(rq, rq->route->audit, body, &values);
     json_decref(body);
     kap_buf_add(&values, kap_buf_str(&subjects));
-    record(a, kind, kap_str(slash ? slash + 1 : ""), rq->method, kap_buf_str(&values));
+    write_record(a, kind, kap_str(slash ? slash + 1 : ""), rq->method, kap_buf_str(&values));
 }
 
-static void before_call(void *ctx, const struct kap_request *rq)
+static void before_request(void *ctx, const struct kap_request *rq)
 {
     has_recorded = false;
-    kap_caller_set(&((const struct kap_audit *)ctx)->caller, rq, &subjects);
+    kap_caller_set_actor(&((const struct kap_audit *)ctx)->caller, rq, &subjects);
 }
 
 /* A request with `audit` in its route is recorded also if it has changed definitions on its way. */
-static void after_call(void *ctx, const struct kap_request *rq)
+static void after_request(void *ctx, const struct kap_request *rq)
 {
-    if (rq && is_recorded(rq) && (!has_recorded || rq->route->audit))
-        note_call(ctx, rq);
+    if (rq && should_record_request(rq) && (!has_recorded || rq->route->audit))
+        record_request(ctx, rq);
     kap_actor_set(NULL);
     kap_buf_done(&subjects);
 }
@@ -208,7 +208,7 @@ static void after_call(void *ctx, const struct kap_request *rq)
 /* --- life --- */
 
 /* Members with equal configurations have the same `hostname`, by default localhost, which names none of them. */
-static char *name_of_member(const struct kap_audit_options *options)
+static char *make_member_name(const struct kap_audit_options *options)
 {
     const struct kap_str name = ((const struct kap_config_root *)kap_config_section(options->config, ""))->hostname;
     char machine[256] = "";
@@ -224,12 +224,12 @@ struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
     struct kap_audit *a = KAP_NEW(struct kap_audit);
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/audit", options->data_dir);
     const struct kap_config_audit *settings = kap_config_section(options->config, "audit");
-    const struct kap_journal_options journal = { folder, MOST_BYTES, settings->age_ns, options->clock };
+    const struct kap_journal_options journal = { folder, JOURNAL_MAX_BYTES, settings->age_ns, options->clock };
     struct kap_error err;
     a->opts = *options;
-    a->host = name_of_member(options);
+    a->host = make_member_name(options);
     if (options->definitions)
-        kap_definitions_observe(options->definitions, note, a);
+        kap_definitions_observe(options->definitions, on_definition_changed, a);
     const struct kap_config_http *http = kap_config_section(options->config, "http");
     a->caller.header = http->user_header.p;
     for (size_t i = 0; i < http->trusted_proxies.n; i++)
@@ -242,7 +242,7 @@ struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
 void kap_audit_connect(struct kap_audit *a, struct kap_records *records, struct kap_httpd *httpd)
 {
     atomic_store(&a->records, records);
-    kap_httpd_watch(httpd, &(struct kap_httpd_watcher){ a, before_call, after_call });
+    kap_httpd_set_watcher(httpd, &(struct kap_httpd_watcher){ a, before_request, after_request });
 }
 
 struct kap_journal *kap_audit_journal(struct kap_audit *a)

@@ -14,7 +14,7 @@ static _Thread_local struct {
 } caller;
 
 /* The name that a proxy gives, beside the user under which the proxy itself is logged in, if it is. */
-static struct kap_str name_of(const struct kap_caller_options *o, const struct kap_request *rq)
+static struct kap_str format_caller_name(const struct kap_caller_options *o, const struct kap_request *rq)
 {
     const struct kap_login *login = kap_request_get_login(rq);
     if (login->token.n) {
@@ -33,9 +33,9 @@ static struct kap_str name_of(const struct kap_caller_options *o, const struct k
     return kap_str(caller.name);
 }
 
-void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects)
+void kap_caller_set_actor(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects)
 {
-    caller.actor = (struct kap_actor){ name_of(o, rq), kap_str(kap_request_peer(rq, caller.address)),
+    caller.actor = (struct kap_actor){ format_caller_name(o, rq), kap_str(kap_request_peer(rq, caller.address)),
                                        .subjects = subjects };
     kap_actor_set(&caller.actor);
 }

@@ -14,6 +14,6 @@ struct kap_caller_options {
 };
 
 /* Sets the thread's actor (base/actor.h). */
-void kap_caller_set(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects);
+void kap_caller_set_actor(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects);
 
 #endif

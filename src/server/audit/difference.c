@@ -7,20 +7,20 @@
 
 #include <jansson.h>
 
-struct changes {
+struct diff_writer {
     enum kap_definition_kind kind;
     struct kap_buf *out;
 };
 
 /* A value before and after the change. The real values are compared, so that the change of a secret is noticed. */
-struct pair {
+struct value_pair {
     const json_t *real[2], *shown[2];
 };
 
-static struct pair member_of(const struct pair *p, const char *key)
+static struct value_pair get_field_pair(const struct value_pair *p, const char *key)
 {
-    return (struct pair){ { json_object_get(p->real[0], key), json_object_get(p->real[1], key) },
-                          { json_object_get(p->shown[0], key), json_object_get(p->shown[1], key) } };
+    return (struct value_pair){ { json_object_get(p->real[0], key), json_object_get(p->real[1], key) },
+                                { json_object_get(p->shown[0], key), json_object_get(p->shown[1], key) } };
 }
 
 /* What the server keeps beside a definition. */
@@ -42,7 +42,7 @@ static void write_permissions(const json_t *v, struct kap_buf *out)
         kap_buf_addf(out, "%s%s", i ? "," : "", names[i]);
 }
 
-static void write_value(const struct changes *c, const char *key, const json_t *v, struct kap_buf *out)
+static void write_value(const struct diff_writer *c, const char *key, const json_t *v, struct kap_buf *out)
 {
     if (!v || json_is_null(v))
         return;
@@ -58,8 +58,8 @@ static void write_value(const struct changes *c, const char *key, const json_t *
 }
 
 /* `shown` has the lines of `real` without their secrets. */
-static void write_lines(const struct changes *c, const char *key, const struct kap_buf real[2],
-                        const struct kap_buf shown[2])
+static void write_line_diff(const struct diff_writer *c, const char *key, const struct kap_buf real[2],
+                            const struct kap_buf shown[2])
 {
     struct kap_lines lines[2], safe[2];
     for (int i = 0; i < 2; i++) {
@@ -91,7 +91,8 @@ static void write_lines(const struct changes *c, const char *key, const struct k
 }
 
 /* As a pair, since a secret is recognized by the name in front of it. */
-static void write_short(const struct changes *c, const char *key, struct kap_str before, struct kap_str after)
+static void write_one_line_change(const struct diff_writer *c, const char *key, struct kap_str before,
+                                  struct kap_str after)
 {
     const struct kap_str both[] = { before, after };
     kap_buf_addf(c->out, "%s: ", key);
@@ -110,12 +111,12 @@ static void write_short(const struct changes *c, const char *key, struct kap_str
     kap_buf_addc(c->out, '\n');
 }
 
-static bool has_lines(const struct kap_buf *text)
+static bool is_multiline(const struct kap_buf *text)
 {
     return text->n && memchr(text->p, '\n', text->n);
 }
 
-static void compare(const struct changes *c, const char *key, const struct pair *p)
+static void compare_field(const struct diff_writer *c, const char *key, const struct value_pair *p)
 {
     struct kap_buf real[2] = { 0 }, shown[2] = { 0 };
     for (int i = 0; i < 2; i++) {
@@ -127,10 +128,10 @@ static void compare(const struct changes *c, const char *key, const struct pair 
             kap_buf_adds(c->out, "password: " KAP_AUDIT_HIDDEN "\n");
         else if (c->kind == KAP_DEFINITION_CONFIG && kap_str_is(kap_buf_str(&shown[1]), KAP_AUDIT_HIDDEN))
             kap_buf_addf(c->out, "%s: " KAP_AUDIT_HIDDEN "\n", key);
-        else if (has_lines(&shown[0]) || has_lines(&shown[1]))
-            write_lines(c, key, real, shown);
+        else if (is_multiline(&shown[0]) || is_multiline(&shown[1]))
+            write_line_diff(c, key, real, shown);
         else
-            write_short(c, key, kap_buf_str(&shown[0]), kap_buf_str(&shown[1]));
+            write_one_line_change(c, key, kap_buf_str(&shown[0]), kap_buf_str(&shown[1]));
     }
     for (int i = 0; i < 2; i++) {
         kap_buf_done(&real[i]);
@@ -139,7 +140,7 @@ static void compare(const struct changes *c, const char *key, const struct pair 
 }
 
 /* Options of handlers and of the configuration are compared one by one. They have no bookkeeping. */
-static void compare_members(const struct changes *c, const struct pair *p, bool are_options)
+static void compare_fields(const struct diff_writer *c, const struct value_pair *p, bool are_options)
 {
     const char *key;
     json_t *v;
@@ -148,25 +149,25 @@ static void compare_members(const struct changes *c, const struct pair *p, bool 
         json_object_update(all, (json_t *)(uintptr_t)p->real[i]);
     json_object_foreach(all, key, v)
     {
-        const struct pair member = member_of(p, key);
+        const struct value_pair field = get_field_pair(p, key);
         if (!are_options && strcmp(key, "options") == 0 &&
-            (json_is_object(member.real[0]) || json_is_object(member.real[1])))
-            compare_members(c, &member, true);
+            (json_is_object(field.real[0]) || json_is_object(field.real[1])))
+            compare_fields(c, &field, true);
         else if (are_options || !is_bookkeeping(key))
-            compare(c, key, &member);
+            compare_field(c, key, &field);
     }
     json_decref(all);
 }
 
-void kap_audit_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
-                          struct kap_str before, struct kap_str after, struct kap_buf *out)
+void kap_audit_write_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
+                                struct kap_str before, struct kap_str after, struct kap_buf *out)
 {
     json_t *real[2] = { before.n ? json_loadb(before.p, before.n, 0, NULL) : NULL,
                         after.n ? json_loadb(after.p, after.n, 0, NULL) : NULL };
     json_t *shown[2] = { json_deep_copy(real[0]), json_deep_copy(real[1]) };
-    kap_audit_hide(config, kind, id, shown);
-    compare_members(&(struct changes){ kind, out }, &(struct pair){ { real[0], real[1] }, { shown[0], shown[1] } },
-                    false);
+    kap_audit_hide_secrets(config, kind, id, shown);
+    compare_fields(&(struct diff_writer){ kind, out },
+                   &(struct value_pair){ { real[0], real[1] }, { shown[0], shown[1] } }, false);
     for (int i = 0; i < 2; i++) {
         json_decref(real[i]);
         json_decref(shown[i]);

@@ -7,7 +7,7 @@
 #include "config/definitions/definitions.h"
 
 /* `before` and `after` are JSON as it is stored; empty: there was, or is, none. Nothing is appended if only times differ. */
-void kap_audit_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
-                          struct kap_str before, struct kap_str after, struct kap_buf *out);
+void kap_audit_write_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
+                                struct kap_str before, struct kap_str after, struct kap_buf *out);
 
 #endif

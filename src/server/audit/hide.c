@@ -59,7 +59,7 @@ void kap_audit_redact(struct kap_str text, struct kap_buf *out)
 /* --- options --- */
 
 /* A table keeps its keys. */
-static void hide_member(json_t *object, const char *key)
+static void hide_field(json_t *object, const char *key)
 {
     json_t *v = json_object_get(object, key);
     if (json_is_object(v)) {
@@ -75,7 +75,7 @@ static void hide_options(const struct kap_prop *props, json_t *options)
     for (void *it = json_object_iter(options); it; it = json_object_iter_next(options, it))
         for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++)
             if (p->option && kap_prop_is_hidden(p) && kap_bind_key_is(kap_str(json_object_iter_key(it)), p->option))
-                hide_member(options, json_object_iter_key(it));
+                hide_field(options, json_object_iter_key(it));
 }
 
 /* The reader of handlers takes the names of members in any letter case, and a contact is stored as it was given. */
@@ -94,7 +94,7 @@ static void hide_handler(json_t *handler)
         if (strcasecmp(key, "options") == 0 && type)
             hide_options(type->props, v);
         else if (strcasecmp(key, "options") == 0)
-            hide_member(handler, key);
+            hide_field(handler, key);
     }
 }
 
@@ -104,7 +104,7 @@ static void hide_section(const struct kap_config *config, struct kap_str id, jso
     const char *slash = id.n ? memchr(id.p, '/', id.n) : NULL;
     const struct kap_str name = slash ? kap_strn(id.p, (size_t)(slash - id.p)) : id;
     const struct kap_section *s;
-    for (size_t i = 0; (s = kap_config_overridable(config, i)); i++)
+    for (size_t i = 0; (s = kap_config_overridable_at(config, i)); i++)
         if (kap_str_is(name, s->name))
             hide_options(s->props, json_object_get(override, "options"));
 }
@@ -148,14 +148,14 @@ static void hide_scripts(json_t *versions[2])
         json_object_foreach(json_object_get(versions[i], "vars"), name, var)
         {
             if (kap_map_get(secret_vars, kap_str(name)))
-                hide_member(var, "value");
+                hide_field(var, "value");
         }
     }
     kap_map_free(secret_vars);
 }
 
-void kap_audit_hide(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
-                    json_t *versions[2])
+void kap_audit_hide_secrets(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
+                            json_t *versions[2])
 {
     if (kind == KAP_DEFINITION_TASK || kind == KAP_DEFINITION_TEMPLATE)
         hide_scripts(versions);
@@ -165,7 +165,7 @@ void kap_audit_hide(const struct kap_config *config, enum kap_definition_kind ki
         } else if (kind == KAP_DEFINITION_CONFIG) {
             hide_section(config, id, versions[i]);
         } else if (kind == KAP_DEFINITION_USER) {
-            hide_member(versions[i], "hash");
+            hide_field(versions[i], "hash");
         } else if (kind == KAP_DEFINITION_ON_CALL) {
             hide_contacts(versions[i]);
             hide_calendar(versions[i]);

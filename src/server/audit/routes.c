@@ -8,16 +8,16 @@
 #include "base/mem.h"
 #include "cluster/records/records.h"
 
-enum { USUAL_ROWS = 100, MOST_ROWS = 10000 };
-#define USUAL_NS (7 * 24 * KAP_HOUR)
+enum { DEFAULT_ROWS = 100, MAX_ROWS = 10000 };
+#define DEFAULT_PERIOD_NS (7 * 24 * KAP_HOUR)
 
 struct listing {
     struct kap_str user, kind, id;
     json_t *list;
-    size_t n, most;
+    size_t n, max_listed;
 };
 
-static bool fits(struct kap_str wanted, const json_t *o, const char *key)
+static bool matches_field(struct kap_str wanted, const json_t *o, const char *key)
 {
     const char *text = json_string_value(json_object_get(o, key));
     return wanted.n == 0 || (text && kap_str_is(wanted, text));
@@ -28,14 +28,15 @@ static bool matches_user(struct kap_str wanted, const json_t *o)
 {
     const char *user = json_string_value(json_object_get(o, "user"));
     const char *token = user ? strstr(user, " (token ") : NULL;
-    return fits(wanted, o, "user") || (token && kap_str_eq(wanted, kap_strn(user, (size_t)(token - user))));
+    return matches_field(wanted, o, "user") || (token && kap_str_eq(wanted, kap_strn(user, (size_t)(token - user))));
 }
 
-static bool take(void *ctx, int64_t time_ns, struct kap_str json)
+static bool collect_record(void *ctx, int64_t time_ns, struct kap_str json)
 {
     struct listing *l = ctx;
     json_t *o = json_loadb(json.p, json.n, 0, NULL);
-    if (o && matches_user(l->user, o) && fits(l->kind, o, "kind") && fits(l->id, o, "id") && l->n++ < l->most)
+    if (o && matches_user(l->user, o) && matches_field(l->kind, o, "kind") && matches_field(l->id, o, "id") &&
+        l->n++ < l->max_listed)
         json_array_append(l->list, o);
     json_decref(o);
     return true;
@@ -45,39 +46,39 @@ static void list_records(void *ctx, struct kap_request *rq)
 {
     static const char *const same[] = { "host", "kind", "id", "change", NULL };
     const struct kap_api *api = ctx;
-    int64_t from_ns = kap_clock_wall(api->clock) - USUAL_NS;
-    struct kap_merged_list g = { .list = "changes", .time = "time", .same = same };
-    if (!kap_merged_list_page(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g) ||
+    int64_t from_ns = kap_clock_wall(api->clock) - DEFAULT_PERIOD_NS;
+    struct kap_merged_list merged = { .list_key = "changes", .time_key = "time", .identity_keys = same };
+    if (!kap_merged_list_read_page(rq, (struct kap_page_limits){ DEFAULT_ROWS, MAX_ROWS, MAX_ROWS }, &merged) ||
         !kap_query_time(rq, "from", &from_ns))
         return;
     struct listing l = { .user = kap_request_query(rq, "user"),
                          .kind = kap_request_query(rq, "kind"),
                          .id = kap_request_query(rq, "id"),
                          .list = json_array(),
-                         .most = g.offset + g.limit };
+                         .max_listed = merged.offset + merged.limit };
     struct kap_journal *journal = api->audit ? kap_audit_journal(api->audit) : NULL;
     if (journal)
-        kap_journal_read_newest(&journal, 1, from_ns, take, &l);
-    json_t *answer = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
-    kap_merged_list(api, rq, &g, answer);
-    kap_reply_tree(rq, answer);
-    json_decref(answer);
+        kap_journal_read_newest(&journal, 1, from_ns, collect_record, &l);
+    json_t *response = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
+    kap_merged_list_merge_page(api, rq, &merged, response);
+    kap_reply_tree(rq, response);
+    json_decref(response);
 }
 
 /* This route is part of the published API. Members exchange their records through cluster/records instead. */
-static void take_record(void *ctx, struct kap_request *rq)
+static void add_record(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str body = kap_request_body(rq);
     int64_t time_ns;
     json_t *o = json_loadb(body.n ? body.p : "", body.n, 0, NULL);
-    if (!kap_request_is_inner(rq)) {
+    if (!kap_request_is_from_member(rq)) {
         kap_reply_error(rq, 403, "only members of the cluster add to the audit");
     } else if (kap_time_parse_rfc3339(kap_str(json_string_value(json_object_get(o, "time"))), &time_ns, NULL) !=
                KAP_OK) {
         kap_reply_error(rq, 400, "a record of the audit has a time");
     } else {
-        kap_records_take(api->records, KAP_RECORDS_AUDIT, time_ns, body);
+        kap_records_receive(api->records, KAP_RECORDS_AUDIT, time_ns, body);
         kap_reply(rq, 204);
     }
     json_decref(o);
@@ -86,6 +87,6 @@ static void take_record(void *ctx, struct kap_request *rq)
 /* For admins, as a difference may show what only they may see. */
 const struct kap_route kap_routes_audit[] = {
     { "GET", "/audit", list_records, KAP_ROUTE_WAITS, 0, "from user kind id offset limit" },
-    { "POST", "/audit", take_record, 0, 128 << 10 },
+    { "POST", "/audit", add_record, 0, 128 << 10 },
     { 0 },
 };

@@ -45,17 +45,17 @@ struct kap_crashes {
     bool is_closed;
 };
 
-static int64_t now(void)
+static int64_t get_wall_ns(void)
 {
     return kap_clock_wall(&kap_clock_system);
 }
 
-static bool is_own(const struct kap_crashes *c, const json_t *crash)
+static bool is_own_crash(const struct kap_crashes *c, const json_t *crash)
 {
-    return strcmp(kap_crash_text(crash, "member"), c->self) == 0;
+    return strcmp(kap_crash_get_text(crash, "member"), c->self) == 0;
 }
 
-static const char *file_name(const char *work)
+static const char *get_file_name(const char *work)
 {
     return kap_work_name_is(work, KAP_WORK_FILE) ? strchr(work, '/') + 1 : NULL;
 }
@@ -72,7 +72,7 @@ static bool read_file(struct kap_crashes *c)
 static bool write_list(const struct kap_crashes *c, const char *path, int mode)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_crash_list_text(c->list, &text);
+    kap_crash_list_write(c->list, &text);
     const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | mode, 0600);
     const bool is_written = fd >= 0 && write(fd, kap_buf_str(&text).p, text.n) == (ssize_t)text.n;
     if (!is_written)
@@ -95,7 +95,7 @@ static void replace_file(const struct kap_crashes *c)
 
 /* ---- notices ---- */
 
-static json_t *time_text(int64_t ns)
+static json_t *format_time(int64_t ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_time_rfc3339nano(&text, ns - ns % KAP_S);
@@ -105,17 +105,17 @@ static json_t *time_text(int64_t ns)
 static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notice *ret)
 {
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
-    json_t *time = time_text(kap_crash_time(crash, "time"));
+    json_t *time = format_time(kap_crash_get_time(crash, "time"));
     char count[32] = "";
     if (n > 1)
         snprintf(count, sizeof count, " %zu times, last", n);
     snprintf(ret->text, sizeof ret->text, "the server %s crashed%s at %s%s%s: %s; its log has the stack",
-             kap_crash_text(crash, "host"), count, json_string_value(time), work ? " on " : "", work ? work : "",
-             kap_crash_text(crash, "cause"));
+             kap_crash_get_text(crash, "host"), count, json_string_value(time), work ? " on " : "", work ? work : "",
+             kap_crash_get_text(crash, "cause"));
     json_decref(time);
 }
 
-static void publish(const struct kap_crashes *c)
+static void publish_notices(const struct kap_crashes *c)
 {
     struct kap_crash_notice *v = KAP_ARRAY(struct kap_crash_notice,
                                            json_object_size(c->quarantined) + json_object_size(c->postponed) + 1);
@@ -132,8 +132,8 @@ static void publish(const struct kap_crashes *c)
     json_object_foreach(c->postponed, work, crash) snprintf(v[n++].work, KAP_WORK_NAME_BYTES, "%s", work);
     json_array_foreach(c->list, i, crash)
     {
-        const int64_t since_ns = now() - KAP_MAX(kap_crash_time(crash, "restarted"), 0);
-        if (is_own(c, crash) && since_ns > -REPORTED_NS && since_ns < REPORTED_NS) {
+        const int64_t since_ns = get_wall_ns() - KAP_MAX(kap_crash_get_time(crash, "restarted"), 0);
+        if (is_own_crash(c, crash) && since_ns > -REPORTED_NS && since_ns < REPORTED_NS) {
             latest = crash;
             recent++;
         }
@@ -143,7 +143,7 @@ static void publish(const struct kap_crashes *c)
     kap_crash_notices_set(v, n);
 }
 
-static void decide(struct kap_crashes *c)
+static void update_quarantine(struct kap_crashes *c)
 {
     json_t *before = c->quarantined, *crash;
     const char *work;
@@ -159,7 +159,7 @@ static void decide(struct kap_crashes *c)
             kap_log(KAP_LOG_INFO, "run", "quarantined work is tried again", kap_kv_s("work", work));
     }
     json_decref(before);
-    publish(c);
+    publish_notices(c);
 }
 
 /* ---- other members ---- */
@@ -169,7 +169,7 @@ struct sending {
     kap_uuid member;
 };
 
-static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer)
+static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *response)
 {
     KAP_AUTO_FREE struct sending *s = ctx;
     if (status != KAP_OK && status != KAP_EINVAL) /* A member of an earlier release does not know the call. */
@@ -183,10 +183,10 @@ static void inform_others(struct kap_crashes *c)
     const size_t n = kap_peers_list(c->peers, others, KAP_MEMBERS_MAX);
     c->has_others = n > 0;
     for (size_t i = 0; i < n && json_array_size(c->list); i++) {
-        if (!others[i].linked || json_object_get(c->informed, others[i].id))
+        if (!others[i].is_linked || json_object_get(c->informed, others[i].id))
             continue;
         if (text.n == 0)
-            kap_crash_list_text(c->list, &text);
+            kap_crash_list_write(c->list, &text);
         Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
         call.kind = KAP__RPC__PEER_CALL__KIND__CRASHES;
         call.crashes = (ProtobufCBinaryData){ text.n, (uint8_t *)text.p };
@@ -194,7 +194,7 @@ static void inform_others(struct kap_crashes *c)
         s->c = c;
         memcpy(s->member, others[i].id, sizeof s->member);
         json_object_set_new(c->informed, s->member, json_true());
-        kap_peers_call_later(c->peers, s->member, &call, CALL_NS, on_sent, s);
+        kap_peers_call_async(c->peers, s->member, &call, CALL_NS, on_sent, s);
     }
 }
 
@@ -204,28 +204,28 @@ static void on_tick(uv_timer_t *timer)
     const bool resumes = json_object_size(c->postponed) && ++c->ticks >= POSTPONED_TICKS;
     if (resumes)
         json_object_clear(c->postponed);
-    publish(c);
+    publish_notices(c);
     inform_others(c);
     if (resumes)
         c->changed(c->changed_ctx);
 }
 
-static void list_changed(struct kap_crashes *c)
+static void on_list_changed(struct kap_crashes *c)
 {
     (void)write_list(c, c->path, O_APPEND);
-    decide(c);
+    update_quarantine(c);
     json_object_clear(c->informed);
     inform_others(c);
     uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
     c->changed(c->changed_ctx);
 }
 
-static void on_call(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
+static void on_list_received(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
 {
     struct kap_crashes *c = ctx;
     kap_peers_reply(c->peers, number, KAP_OK, NULL);
     if (!c->is_closed && kap_crash_list_merge(c->list, kap_strn((const char *)call->crashes.data, call->crashes.len)))
-        list_changed(c);
+        on_list_changed(c);
     kap__rpc__peer_call__free_unpacked(call, NULL);
 }
 
@@ -246,7 +246,7 @@ static void on_crashed(uv_async_t *async)
     kap_crashes_members_changed(c);
 }
 
-static bool in_signal_handler(void *ctx)
+static bool wake_loop_after_crash(void *ctx)
 {
     struct kap_crashes *c = ctx;
     return c->has_others && uv_async_send(&c->crashed) == 0;
@@ -257,7 +257,7 @@ static bool in_signal_handler(void *ctx)
 struct request {
     struct kap_crashes *c;
     const char *work;
-    json_t *answer;
+    json_t *response;
     bool is_found;
 };
 
@@ -270,20 +270,21 @@ static void list_on_loop(void *arg)
     json_array_foreach(r->c->list, i, crash)
     {
         json_array_append_new(
-            crashes, json_pack("{s:o, s:s, s:s, s:s, s:s, s:o}", "time", time_text(kap_crash_time(crash, "time")),
-                               "member", kap_crash_text(crash, "member"), "host", kap_crash_text(crash, "host"),
-                               "version", kap_crash_text(crash, "version"), "cause", kap_crash_text(crash, "cause"),
-                               "work", json_deep_copy(json_object_get(crash, "work"))));
+            crashes,
+            json_pack("{s:o, s:s, s:s, s:s, s:s, s:o}", "time", format_time(kap_crash_get_time(crash, "time")),
+                      "member", kap_crash_get_text(crash, "member"), "host", kap_crash_get_text(crash, "host"),
+                      "version", kap_crash_get_text(crash, "version"), "cause", kap_crash_get_text(crash, "cause"),
+                      "work", json_deep_copy(json_object_get(crash, "work"))));
     }
     json_object_foreach(r->c->quarantined, work, crash) json_array_append_new(names, json_string(work));
-    r->answer = json_pack("{s:o, s:o}", "crashes", crashes, "quarantined", names);
+    r->response = json_pack("{s:o, s:o}", "crashes", crashes, "quarantined", names);
 }
 
 json_t *kap_crashes_json(struct kap_crashes *c)
 {
     struct request r = { .c = c };
     (void)kap_loop_call(c->loop, list_on_loop, &r);
-    return r.answer;
+    return r.response;
 }
 
 static void retry_on_loop(void *arg)
@@ -293,10 +294,10 @@ static void retry_on_loop(void *arg)
     r->is_found = !c->is_closed && json_object_get(c->quarantined, r->work);
     if (!r->is_found)
         return;
-    if (file_name(r->work))
-        kap_quarantine_release_file(c->data_dir, file_name(r->work));
+    if (get_file_name(r->work))
+        kap_quarantine_release_file(c->data_dir, get_file_name(r->work));
     kap_crash_list_retry(c->list, r->work, c->self);
-    list_changed(c);
+    on_list_changed(c);
 }
 
 enum kap_status kap_crashes_retry(struct kap_crashes *c, const char *work, struct kap_error *err)
@@ -316,7 +317,7 @@ static void note_restart(struct kap_crashes *c, json_t *crash)
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
     struct kap_crash_notice notice;
     c->has_ended_previous_process = true;
-    json_object_set_new(crash, "restarted", json_integer(now()));
+    json_object_set_new(crash, "restarted", json_integer(get_wall_ns()));
     describe_crash(crash, 1, &notice);
     kap_log(KAP_LOG_ERROR, "run", "the previous process has crashed", kap_kv_s("err", notice.text));
     if (work && kap_work_name_is(work, KAP_WORK_DEFINITION))
@@ -338,17 +339,17 @@ struct kap_crashes *kap_crashes_new(const char *data_dir, const char *server_id,
     (void)read_file(c);
     json_array_foreach(c->list, i, crash)
     {
-        if (is_own(c, crash) && kap_crash_time(crash, "restarted") == 0)
+        if (is_own_crash(c, crash) && kap_crash_get_time(crash, "restarted") == 0)
             note_restart(c, crash);
     }
     replace_file(c);
-    kap_crash_record_in(c->path, server_id, hostname);
-    decide(c);
+    kap_crash_set_record_file(c->path, server_id, hostname);
+    update_quarantine(c);
     kap_quarantine_restore_files(data_dir);
     json_object_foreach(c->quarantined, work, crash)
     {
-        if (file_name(work))
-            kap_quarantine_file(data_dir, file_name(work));
+        if (get_file_name(work))
+            kap_quarantine_file(data_dir, get_file_name(work));
     }
     return c;
 }
@@ -370,8 +371,8 @@ void kap_crashes_connect(struct kap_crashes *c, struct kap_loop *loop, struct ka
     c->timer.data = c->crashed.data = c;
     if (json_array_size(c->list))
         uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
-    kap_peers_serve_on_loop(peers, KAP__RPC__PEER_CALL__KIND__CRASHES, on_call, c);
-    kap_crash_on_record(in_signal_handler, c);
+    kap_peers_serve_on_loop(peers, KAP__RPC__PEER_CALL__KIND__CRASHES, on_list_received, c);
+    kap_crash_set_record_hook(wake_loop_after_crash, c);
 }
 
 void kap_crashes_close(struct kap_crashes *c)
@@ -379,7 +380,7 @@ void kap_crashes_close(struct kap_crashes *c)
     if (!c || !c->loop)
         return;
     c->is_closed = true;
-    kap_crash_on_record(NULL, NULL);
+    kap_crash_set_record_hook(NULL, NULL);
     uv_close((uv_handle_t *)&c->timer, NULL);
     uv_close((uv_handle_t *)&c->crashed, NULL);
 }

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RELEASED ".released"
+#define RELEASED_SUFFIX ".released"
 
 static void log_failure(const char *path)
 {
@@ -18,7 +18,7 @@ static void log_failure(const char *path)
 }
 
 /* Names come from a file and from other members, so they must not lead out of the directory. */
-static bool is_plain(const char *name)
+static bool is_safe_name(const char *name)
 {
     return name[0] && name[0] != '.' && !strchr(name, '/');
 }
@@ -48,21 +48,21 @@ static void move_entries(const char *from, const char *to, const char *name)
 void kap_quarantine_file(const char *data_dir, const char *name)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/quarantine/%s", data_dir, name);
-    if (is_plain(name) && access(folder, F_OK) != 0)
+    if (is_safe_name(name) && access(folder, F_OK) != 0)
         move_entries(data_dir, folder, name);
 }
 
 void kap_quarantine_release_file(const char *data_dir, const char *name)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/quarantine/%s", data_dir, name);
-    KAP_AUTO_FREE char *released = kap_asprintf("%s" RELEASED, folder);
-    if (is_plain(name) && rename(folder, released) != 0 && errno != ENOENT)
+    KAP_AUTO_FREE char *released = kap_asprintf("%s" RELEASED_SUFFIX, folder);
+    if (is_safe_name(name) && rename(folder, released) != 0 && errno != ENOENT)
         log_failure(folder);
 }
 
-static void restore(const char *data_dir, const char *entry)
+static void restore_released(const char *data_dir, const char *entry)
 {
-    KAP_AUTO_FREE char *name = kap_strndup(entry, strlen(entry) - strlen(RELEASED));
+    KAP_AUTO_FREE char *name = kap_strndup(entry, strlen(entry) - strlen(RELEASED_SUFFIX));
     KAP_AUTO_FREE char *released = kap_asprintf("%s/quarantine/%s", data_dir, entry);
     KAP_AUTO_FREE char *replaced = kap_asprintf("%s/quarantine/%s.replaced-%lld", data_dir, name,
                                                 (long long)time(NULL));
@@ -81,8 +81,8 @@ void kap_quarantine_restore_files(const char *data_dir)
     if (n < 0)
         return;
     for (int i = 0; i < n; i++) {
-        if (is_plain(entries[i]->d_name) && kap_str_has_extension(kap_str(entries[i]->d_name), RELEASED))
-            restore(data_dir, entries[i]->d_name);
+        if (is_safe_name(entries[i]->d_name) && kap_str_has_extension(kap_str(entries[i]->d_name), RELEASED_SUFFIX))
+            restore_released(data_dir, entries[i]->d_name);
         free(entries[i]);
     }
     free((void *)entries);

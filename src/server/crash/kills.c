@@ -17,14 +17,14 @@
 #define SLOW_CHECK_NS (500 * KAP_MS)
 #define SETTLED_NS (5 * KAP_S) /* after all tasks run, in which their first checkpoints need memory too */
 enum { PAUSE_FACTOR = 20 };    /* after a check, which visits all tasks */
-enum { FORMAT = 1, ENDS_WITHOUT_REPLAY = 2, ENDS_WITHOUT_CHECKPOINTS = 3 };
+enum { FORMAT = 1, KILLS_TO_SKIP_REPLAY = 2, KILLS_TO_DISCARD = 3 };
 /* With less, the restoring is not what has ended a process. States count only once they are loaded, so the process is watched too. */
 enum { LARGE_STATES_BYTES = 8 << 20, LARGE_GROWTH_KIB = 256 << 10, LARGE_CHECKPOINT_BYTES = 256 << 10 };
 
 struct kap_kills {
     struct kap_kills_options opts;
     struct kap_timer timer;
-    uint64_t ends; /* in a row before this start, during the restoring */
+    uint64_t nkills; /* in a row before this start, during the restoring */
     long first_peak_kib;
     _Atomic bool has_started;
     /* The timer's: */
@@ -32,12 +32,12 @@ struct kap_kills {
     int64_t noted_bytes;
 };
 
-static void write_file(const struct kap_kills *k, uint64_t ends, struct kap_str largest_task)
+static void write_file(const struct kap_kills *k, uint64_t nkills, struct kap_str largest_task)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    kap_add_u64(&file, ends);
+    kap_add_u64(&file, nkills);
     kap_buf_add(&file, largest_task);
     if (kap_checkpoint_write(k->opts.data_dir, FILE_NAME, FORMAT, kap_buf_str(&file), 0, &temporary, &err) != KAP_OK ||
         kap_checkpoint_rename(k->opts.data_dir, FILE_NAME, temporary, &err) != KAP_OK)
@@ -48,7 +48,7 @@ static void write_file(const struct kap_kills *k, uint64_t ends, struct kap_str 
 
 struct discarding {
     const char *folder;
-    uint64_t most_bytes;
+    uint64_t largest_bytes;
     size_t n;
 };
 
@@ -56,14 +56,14 @@ static void measure_checkpoint(void *discarding, const struct kap_task_input *ta
 {
     struct discarding *d = discarding;
     const uint64_t bytes = kap_checkpoint_bytes(d->folder, task->id);
-    d->most_bytes = KAP_MAX(d->most_bytes, bytes);
+    d->largest_bytes = KAP_MAX(d->largest_bytes, bytes);
 }
 
 static void discard_if_large(void *discarding, const struct kap_task_input *task)
 {
     struct discarding *d = discarding;
     const uint64_t bytes = kap_checkpoint_bytes(d->folder, task->id);
-    if (bytes < LARGE_CHECKPOINT_BYTES || bytes < d->most_bytes / 2)
+    if (bytes < LARGE_CHECKPOINT_BYTES || bytes < d->largest_bytes / 2)
         return;
     kap_log(KAP_LOG_WARN, "run", "task loses its checkpoint: the server was killed repeatedly while restoring states",
             kap_kv_n("task", task->id), kap_kv_i("bytes", (int64_t)bytes));
@@ -77,7 +77,7 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
     struct discarding d = { k->opts.checkpoints };
     if (k->opts.log)
         kap_input_log_skip_replay(k->opts.log);
-    if (k->ends >= ENDS_WITHOUT_CHECKPOINTS) {
+    if (k->nkills >= KILLS_TO_DISCARD) {
         kap_tasks_each_enabled(k->opts.tasks, measure_checkpoint, &d);
         kap_tasks_each_enabled(k->opts.tasks, discard_if_large, &d);
     }
@@ -91,7 +91,7 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
                       KAP_STR_ARG(kap_buf_str(&more)));
 }
 
-static void read_file(struct kap_kills *k)
+static void check_previous_process(struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     struct kap_error ignored; /* Damage is reported by the reading. */
@@ -100,11 +100,11 @@ static void read_file(struct kap_kills *k)
         is_other_format || k->opts.has_crashed)
         return;
     struct kap_reader in = { .in = kap_buf_str(&file) };
-    k->ends = kap_get_u64(&in, "ends");
+    k->nkills = kap_get_u64(&in, "ends");
     kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
                       "the previous process was killed, or its machine has failed. The kernel's log shows whether it "
                       "ran out of memory");
-    if (k->ends >= ENDS_WITHOUT_REPLAY)
+    if (k->nkills >= KILLS_TO_SKIP_REPLAY)
         restore_less(k, in.in);
 }
 
@@ -124,7 +124,8 @@ struct search {
 static void find_starting(void *search, const struct kap_task_input *task)
 {
     struct search *s = search;
-    s->is_found = s->is_found || task->presence == KAP_TASK_AWAITING_STATE || kap_tasks_here(s->tasks, task->id).starts;
+    s->is_found = s->is_found || task->status == KAP_TASK_AWAITING_STATE ||
+                  kap_tasks_get_replica(s->tasks, task->id).is_starting;
 }
 
 static bool is_restoring(const struct kap_kills *k)
@@ -143,7 +144,7 @@ static void note_growth(struct kap_kills *k)
     const bool is_large = bytes >= LARGE_STATES_BYTES || read_peak_kib() - k->first_peak_kib >= LARGE_GROWTH_KIB;
     if (k->is_noted ? bytes / 2 <= k->noted_bytes : !is_large)
         return;
-    write_file(k, k->ends + 1, kap_buf_str(&largest));
+    write_file(k, k->nkills + 1, kap_buf_str(&largest));
     k->is_noted = true;
     k->noted_bytes = bytes;
 }
@@ -159,7 +160,7 @@ static int64_t watch_restoring(void *kills)
     k->is_restored = !is_restoring(k);
     note_growth(k);
     if (k->is_restored)
-        return k->is_noted ? SETTLED_NS : k->ends ? 0 : KAP_TIMER_IDLE;
+        return k->is_noted ? SETTLED_NS : k->nkills ? 0 : KAP_TIMER_IDLE;
     const int64_t pause_ns = k->is_noted ? SLOW_CHECK_NS
                                          : PAUSE_FACTOR * (kap_clock_mono(&kap_clock_system) - began_ns);
     return KAP_MAX(pause_ns, CHECK_NS);
@@ -169,9 +170,10 @@ struct kap_kills *kap_kills_new(const struct kap_kills_options *options)
 {
     struct kap_kills *k = KAP_NEW(struct kap_kills);
     *k = (struct kap_kills){ .opts = *options, .first_peak_kib = read_peak_kib() };
-    read_file(k);
-    k->ends = KAP_MIN(k->ends, (uint64_t)ENDS_WITHOUT_REPLAY); /* Only a further end with large states discards more. */
-    write_file(k, k->ends, KAP_STR(""));
+    check_previous_process(k);
+    k->nkills = KAP_MIN(k->nkills,
+                        (uint64_t)KILLS_TO_SKIP_REPLAY); /* Only a further end with large states discards more. */
+    write_file(k, k->nkills, KAP_STR(""));
     kap_timer_start(&k->timer, "restoring", watch_restoring, k, CHECK_NS);
     return k;
 }

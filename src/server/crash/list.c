@@ -5,73 +5,73 @@
 
 enum { TEXT_MAX = 300 };
 
-const char *kap_crash_text(const json_t *crash, const char *key)
+const char *kap_crash_get_text(const json_t *crash, const char *key)
 {
     const char *text = json_string_value(json_object_get(crash, key));
     return text ? text : "";
 }
 
-int64_t kap_crash_time(const json_t *crash, const char *key)
+int64_t kap_crash_get_time(const json_t *crash, const char *key)
 {
     return json_integer_value(json_object_get(crash, key));
 }
 
-static const char *work_at(const json_t *crash, size_t i)
+static const char *get_work(const json_t *crash, size_t i)
 {
     return json_string_value(json_array_get(json_object_get(crash, "work"), i));
 }
 
 static bool has_work(const json_t *crash, const char *work)
 {
-    for (size_t i = 0; work_at(crash, i); i++)
-        if (strcmp(work_at(crash, i), work) == 0)
+    for (size_t i = 0; get_work(crash, i); i++)
+        if (strcmp(get_work(crash, i), work) == 0)
             return true;
     return false;
 }
 
-static bool counts(const json_t *crash)
+static bool can_cause_quarantine(const json_t *crash)
 {
-    return work_at(crash, 0) && !json_is_true(json_object_get(crash, "retried"));
+    return get_work(crash, 0) && !json_is_true(json_object_get(crash, "retried"));
 }
 
 /* ---- merging ---- */
 
-static bool is_record(const json_t *v)
+static bool is_valid_record(const json_t *v)
 {
     static const char *const texts[] = { "member", "host", "version", "cause" };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        if (!json_is_string(json_object_get(v, texts[i])) || strlen(kap_crash_text(v, texts[i])) > TEXT_MAX)
+        if (!json_is_string(json_object_get(v, texts[i])) || strlen(kap_crash_get_text(v, texts[i])) > TEXT_MAX)
             return false;
     const json_t *work = json_object_get(v, "work");
     for (size_t i = 0; i < json_array_size(work); i++)
-        if (!work_at(v, i) || strlen(work_at(v, i)) >= KAP_WORK_NAME_BYTES)
+        if (!get_work(v, i) || strlen(get_work(v, i)) >= KAP_WORK_NAME_BYTES)
             return false;
-    return json_is_array(work) && json_array_size(work) <= KAP_CRASH_WORK_MAX && kap_crash_time(v, "time") > 0;
+    return json_is_array(work) && json_array_size(work) <= KAP_CRASH_WORK_MAX && kap_crash_get_time(v, "time") > 0;
 }
 
-static int compare(const json_t *a, const json_t *b)
+static int compare_crashes(const json_t *a, const json_t *b)
 {
-    const int64_t x = kap_crash_time(a, "time"), y = kap_crash_time(b, "time");
-    return x != y ? (x < y ? -1 : 1) : strcmp(kap_crash_text(a, "member"), kap_crash_text(b, "member"));
+    const int64_t x = kap_crash_get_time(a, "time"), y = kap_crash_get_time(b, "time");
+    return x != y ? (x < y ? -1 : 1) : strcmp(kap_crash_get_text(a, "member"), kap_crash_get_text(b, "member"));
 }
 
-static bool add_marks(json_t *known, const json_t *crash)
+static bool merge_later_fields(json_t *listed, const json_t *crash)
 {
     const bool is_retried = json_is_true(json_object_get(crash, "retried")) &&
-                            !json_is_true(json_object_get(known, "retried"));
-    const bool is_restarted = kap_crash_time(crash, "restarted") > kap_crash_time(known, "restarted");
+                            !json_is_true(json_object_get(listed, "retried"));
+    const bool is_restarted = kap_crash_get_time(crash, "restarted") > kap_crash_get_time(listed, "restarted");
     if (is_retried)
-        json_object_set_new(known, "retried", json_true());
+        json_object_set_new(listed, "retried", json_true());
     if (is_restarted)
-        json_object_set_new(known, "restarted", json_integer(kap_crash_time(crash, "restarted")));
+        json_object_set_new(listed, "restarted", json_integer(kap_crash_get_time(crash, "restarted")));
     return is_retried || is_restarted;
 }
 
 /* The latest crash always stays, as it has to be reported. */
-static size_t least_needed(const json_t *list)
+static size_t choose_crash_to_drop(const json_t *list)
 {
     for (size_t i = 0; i + 1 < json_array_size(list); i++)
-        if (!counts(json_array_get(list, i)))
+        if (!can_cause_quarantine(json_array_get(list, i)))
             return i;
     return 0;
 }
@@ -79,14 +79,14 @@ static size_t least_needed(const json_t *list)
 static bool merge_record(json_t *list, json_t *crash)
 {
     size_t at = 0;
-    while (at < json_array_size(list) && compare(json_array_get(list, at), crash) < 0)
+    while (at < json_array_size(list) && compare_crashes(json_array_get(list, at), crash) < 0)
         at++;
-    if (at < json_array_size(list) && compare(json_array_get(list, at), crash) == 0)
-        return add_marks(json_array_get(list, at), crash);
+    if (at < json_array_size(list) && compare_crashes(json_array_get(list, at), crash) == 0)
+        return merge_later_fields(json_array_get(list, at), crash);
     json_array_insert(list, at, crash);
     if (json_array_size(list) <= KAP_CRASHES_MAX)
         return true;
-    const size_t dropped = least_needed(list);
+    const size_t dropped = choose_crash_to_drop(list);
     json_array_remove(list, dropped);
     return dropped != at;
 }
@@ -98,7 +98,7 @@ bool kap_crash_list_merge(json_t *list, struct kap_str text)
         const char *end = memchr(text.p, '\n', text.n);
         const size_t n = end ? (size_t)(end - text.p) + 1 : text.n;
         json_t *crash = json_loadb(text.p, n, 0, NULL);
-        if (is_record(crash) && merge_record(list, crash))
+        if (is_valid_record(crash) && merge_record(list, crash))
             changed = true;
         json_decref(crash);
         text = kap_strn(text.p + n, text.n - n);
@@ -106,7 +106,7 @@ bool kap_crash_list_merge(json_t *list, struct kap_str text)
     return changed;
 }
 
-void kap_crash_list_text(const json_t *list, struct kap_buf *out)
+void kap_crash_list_write(const json_t *list, struct kap_buf *out)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         KAP_AUTO_FREE char *line = json_dumps(json_array_get(list, i), JSON_COMPACT);
@@ -116,17 +116,17 @@ void kap_crash_list_text(const json_t *list, struct kap_buf *out)
 
 /* ---- quarantine ---- */
 
-static const char *common_work(const json_t *a, const json_t *b)
+static const char *find_common_work(const json_t *a, const json_t *b)
 {
-    for (size_t i = 0; work_at(a, i); i++)
-        if (!kap_work_name_is(work_at(a, i), KAP_WORK_REQUEST) && has_work(b, work_at(a, i)))
-            return work_at(a, i);
+    for (size_t i = 0; get_work(a, i); i++)
+        if (!kap_work_name_is(get_work(a, i), KAP_WORK_REQUEST) && has_work(b, get_work(a, i)))
+            return get_work(a, i);
     return NULL;
 }
 
 static bool both_have(const json_t *a, const json_t *b, const char *key, const char *value)
 {
-    return strcmp(kap_crash_text(a, key), value) == 0 && strcmp(kap_crash_text(b, key), value) == 0;
+    return strcmp(kap_crash_get_text(a, key), value) == 0 && strcmp(kap_crash_get_text(b, key), value) == 0;
 }
 
 json_t *kap_crash_list_quarantined(const json_t *list, const char *self, const char *version)
@@ -134,10 +134,10 @@ json_t *kap_crash_list_quarantined(const json_t *list, const char *self, const c
     json_t *names = json_object();
     for (size_t later = 1; later < json_array_size(list); later++) {
         json_t *b = json_array_get(list, later);
-        for (size_t i = 0; i < later && counts(b); i++) {
+        for (size_t i = 0; i < later && can_cause_quarantine(b); i++) {
             const json_t *a = json_array_get(list, i);
-            const char *work = counts(a) ? common_work(a, b) : NULL;
-            if (!work || kap_crash_time(b, "time") - kap_crash_time(a, "time") > KAP_CRASHES_APART_NS)
+            const char *work = can_cause_quarantine(a) ? find_common_work(a, b) : NULL;
+            if (!work || kap_crash_get_time(b, "time") - kap_crash_get_time(a, "time") > KAP_CRASHES_WINDOW_NS)
                 continue;
             if (kap_work_name_is(work, KAP_WORK_FILE) ? both_have(a, b, "member", self)
                                                       : both_have(a, b, "version", version))
@@ -152,7 +152,7 @@ void kap_crash_list_retry(json_t *list, const char *work, const char *self)
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *crash = json_array_get(list, i);
         if (has_work(crash, work) &&
-            (!kap_work_name_is(work, KAP_WORK_FILE) || strcmp(kap_crash_text(crash, "member"), self) == 0))
+            (!kap_work_name_is(work, KAP_WORK_FILE) || strcmp(kap_crash_get_text(crash, "member"), self) == 0))
             json_object_set_new(crash, "retried", json_true());
     }
 }

@@ -18,12 +18,12 @@
 
 enum { KAP_CRASHES_MAX = 100, KAP_CRASH_WORK_MAX = 6 };
 /* Crashes that are further apart do not count together. */
-#define KAP_CRASHES_APART_NS (INT64_C(7) * 24 * 3600 * 1000000000)
+#define KAP_CRASHES_WINDOW_NS (INT64_C(7) * 24 * 3600 * 1000000000)
 
 /* Lines that are no records are skipped. Beyond KAP_CRASHES_MAX, crashes that do not count go first, then the oldest.
  * True: the list has changed. */
 bool kap_crash_list_merge(json_t *list, struct kap_str text);
-void kap_crash_list_text(const json_t *list, struct kap_buf *out);
+void kap_crash_list_write(const json_t *list, struct kap_buf *out);
 
 /* The names of what the member `self`, which runs `version`, must not work on: an object with the latest crash for each
  * name. The caller's.
@@ -35,7 +35,7 @@ json_t *kap_crash_list_quarantined(const json_t *list, const char *self, const c
 
 /* Marks the crashes on that work as retried; for a file, those of the member `self`. */
 void kap_crash_list_retry(json_t *list, const char *work, const char *self);
-const char *kap_crash_text(const json_t *crash, const char *key); /* never NULL */
-int64_t kap_crash_time(const json_t *crash, const char *key);     /* 0: it has none */
+const char *kap_crash_get_text(const json_t *crash, const char *key); /* never NULL */
+int64_t kap_crash_get_time(const json_t *crash, const char *key);     /* 0: it has none */
 
 #endif

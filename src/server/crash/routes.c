@@ -5,9 +5,9 @@
 
 static void list_crashes(void *ctx, struct kap_request *rq)
 {
-    json_t *answer = kap_crashes_json(ctx);
-    KAP_AUTO_FREE char *text = json_dumps(answer, JSON_COMPACT);
-    json_decref(answer);
+    json_t *response = kap_crashes_json(ctx);
+    KAP_AUTO_FREE char *text = json_dumps(response, JSON_COMPACT);
+    json_decref(response);
     if (!text) {
         kap_reply_error(rq, 503, "the server is stopping");
         return;
@@ -16,7 +16,7 @@ static void list_crashes(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-static void retry(void *ctx, struct kap_request *rq)
+static void retry_work(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
@@ -34,6 +34,6 @@ static void retry(void *ctx, struct kap_request *rq)
 /* Only admins may retry, because the work may end members again. */
 const struct kap_route kap_routes_crashes[] = {
     { "GET", "/crashes", list_crashes, KAP_FOR_API, 0 },
-    { "POST", "/crashes/retry", retry, 0, 4096, NULL, "work", .audit = "work" },
+    { "POST", "/crashes/retry", retry_work, 0, 4096, NULL, "work", .audit = "work" },
     { 0 },
 };

@@ -25,9 +25,9 @@
 
 enum {
     FRAMES_MAX = 48,
-    SEND_MS = 500,    /* for the record to reach the other members */
-    ANSWER_MS = 3000, /* for a thread to handle a signal; the first stack has to load the symbols */
-    REPORT_S = 20,    /* after which SIGALRM ends a process whose report does not finish */
+    SEND_MS = 500,      /* for the record to reach the other members */
+    RESPONSE_MS = 3000, /* for a thread to handle a signal; the first stack has to load the symbols */
+    REPORT_S = 20,      /* after which SIGALRM ends a process whose report does not finish */
 };
 
 static const int fatal_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT };
@@ -40,13 +40,13 @@ static struct {
     kap_uuid server_id;
     char hostname[256];
     _Atomic bool is_set;
-} records;
-static bool (*_Atomic on_record)(void *ctx);
-static void *_Atomic on_record_ctx;
+} record_file;
+static bool (*_Atomic record_hook)(void *ctx);
+static void *_Atomic record_hook_ctx;
 
 static _Atomic pid_t crashed_thread;
 static _Atomic pid_t logged_thread;
-static char hang[128]; /* the cause, if the watchdog ends the process */
+static char hang_cause[128]; /* the cause, if the watchdog ends the process */
 
 /* ---- text ---- */
 
@@ -55,8 +55,8 @@ struct text {
     char p[4096];
 };
 
-static void add(struct text *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct text *t, const char *fmt, ...)
+static void add_text(struct text *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add_text(struct text *t, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -66,7 +66,7 @@ static void add(struct text *t, const char *fmt, ...)
 }
 
 /* Makes it fit between the quotes of a JSON string. */
-static void make_plain(char *s)
+static void sanitize_for_json(char *s)
 {
     for (; *s; s++)
         if (*s < ' ' || *s > '~' || *s == '"' || *s == '\\')
@@ -81,7 +81,7 @@ static void add_work(struct text *t, const char *quote, const char *separator)
     for (const struct kap_work *w = kap_activity.work; w && n < KAP_CRASH_WORK_MAX; w = w->outer) {
         kap_work_name(w, name);
         if (strcmp(name, before) != 0)
-            add(t, "%s%s%s%s", n++ ? separator : "", quote, name, quote);
+            add_text(t, "%s%s%s%s", n++ ? separator : "", quote, name, quote);
         memcpy(before, name, sizeof name);
     }
 }
@@ -101,9 +101,9 @@ static void add_symbol(void *ctx, uintptr_t pc, const char *name, uintptr_t star
 {
     struct stack *s = ctx;
     if (name)
-        add(&s->text, "%s%s+0x%" PRIxPTR, s->text.n ? " < " : "", name, pc - start);
+        add_text(&s->text, "%s%s+0x%" PRIxPTR, s->text.n ? " < " : "", name, pc - start);
     else
-        add(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", pc);
+        add_text(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", pc);
 }
 
 static int add_frame(void *ctx, uintptr_t pc)
@@ -138,27 +138,27 @@ static void on_stack_request(int number)
 }
 
 /* A thread that blocks the signal, or waits for a disk, does not respond. */
-static void request_stack(pid_t thread, int *patience_ms)
+static void request_stack(pid_t thread, int *timeout_ms)
 {
     if (thread <= 0 || thread == gettid() || tgkill(getpid(), thread, KAP_SIGNAL_STACK) != 0)
         return;
-    int left_ms = *patience_ms;
+    int left_ms = *timeout_ms;
     for (; logged_thread != thread && left_ms > 0; left_ms--)
         (void)poll(NULL, 0, 1);
-    *patience_ms = left_ms > 0 ? ANSWER_MS / 10 : ANSWER_MS / 50;
+    *timeout_ms = left_ms > 0 ? RESPONSE_MS / 10 : RESPONSE_MS / 50;
 }
 
 static void log_all_stacks(void)
 {
     _Alignas(struct dirent64) char entries[4096];
-    int patience_ms = ANSWER_MS;
+    int timeout_ms = RESPONSE_MS;
     const int folder = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0)
         return;
     for (ssize_t n; (n = getdents64(folder, entries, sizeof entries)) > 0;) {
         for (ssize_t at = 0; at < n;) {
             const struct dirent64 *e = (const struct dirent64 *)(void *)(entries + at);
-            request_stack((pid_t)strtol(e->d_name, NULL, 10), &patience_ms);
+            request_stack((pid_t)strtol(e->d_name, NULL, 10), &timeout_ms);
             at += e->d_reclen;
         }
     }
@@ -171,28 +171,28 @@ static void log_all_stacks(void)
 static void write_record(const char *cause, bool is_own_fault)
 {
     struct text line = { 0 };
-    add(&line,
-        "\n{\"member\":\"%s\",\"time\":%" PRId64 ",\"host\":\"%s\",\"version\":\"%s\",\"cause\":\"%s\",\"work\":[",
-        records.server_id, kap_clock_wall(&kap_clock_system), records.hostname, KAP_VERSION, cause);
+    add_text(&line,
+             "\n{\"member\":\"%s\",\"time\":%" PRId64 ",\"host\":\"%s\",\"version\":\"%s\",\"cause\":\"%s\",\"work\":[",
+             record_file.server_id, kap_clock_wall(&kap_clock_system), record_file.hostname, KAP_VERSION, cause);
     if (is_own_fault)
         add_work(&line, "\"", ",");
-    add(&line, "]}\n");
-    const int fd = open(records.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+    add_text(&line, "]}\n");
+    const int fd = open(record_file.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0 || write(fd, line.p, line.n) < 0)
-        kap_log_fatal("the crash could not be recorded", (const char *const[]){ "path", records.path, NULL });
+        kap_log_fatal("the crash could not be recorded", (const char *const[]){ "path", record_file.path, NULL });
     if (fd >= 0)
         close(fd);
 }
 
-static void describe(struct text *cause, int number, bool is_own_fault)
+static void describe_cause(struct text *cause, int number, bool is_own_fault)
 {
-    if (hang[0])
-        add(cause, "%s", hang);
+    if (hang_cause[0])
+        add_text(cause, "%s", hang_cause);
     else if (kap_abort_reason()[0])
-        add(cause, "SIGABRT: %s", kap_abort_reason());
+        add_text(cause, "SIGABRT: %s", kap_abort_reason());
     else
-        add(cause, "SIG%s%s", sigabbrev_np(number), is_own_fault ? "" : " from another process");
-    make_plain(cause->p);
+        add_text(cause, "SIG%s%s", sigabbrev_np(number), is_own_fault ? "" : " from another process");
+    sanitize_for_json(cause->p);
 }
 
 static void restore_actions(void)
@@ -209,11 +209,11 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
         const bool is_own_fault = info->si_code > 0 || info->si_pid == getpid();
         struct text cause = { 0 };
         alarm(REPORT_S);
-        describe(&cause, number, is_own_fault);
-        if (records.is_set)
+        describe_cause(&cause, number, is_own_fault);
+        if (record_file.is_set)
             write_record(cause.p, is_own_fault);
-        bool (*const fn)(void *ctx) = on_record;
-        const bool is_sent = fn && !kap_on_loop() && fn(on_record_ctx);
+        bool (*const fn)(void *ctx) = record_hook;
+        const bool is_sent = fn && !kap_on_loop() && fn(record_hook_ctx);
         log_thread("the server has crashed", cause.p);
         if (is_sent)
             (void)poll(NULL, 0, SEND_MS);
@@ -226,13 +226,13 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
         raise(number);
 }
 
-void kap_crash_hung(const struct kap_watched_thread *hung)
+void kap_crash_abort_hung_thread(const struct kap_watched_thread *hung)
 {
     alarm(2 * REPORT_S);
     log_all_stacks();
-    snprintf(hang, sizeof hang, "%s made no progress for %u s", hung->name, hung->still_s);
+    snprintf(hang_cause, sizeof hang_cause, "%s made no progress for %u s", hung->name, hung->stalled_s);
     pthread_kill(hung->thread, SIGABRT);
-    (void)poll(NULL, 0, ANSWER_MS);
+    (void)poll(NULL, 0, RESPONSE_MS);
     abort();
 }
 
@@ -249,18 +249,18 @@ void kap_crash_signals_install(const char *version)
     sigaction(KAP_SIGNAL_STACK, &(struct sigaction){ .sa_handler = on_stack_request, .sa_flags = SA_RESTART }, NULL);
 }
 
-void kap_crash_record_in(const char *path, const char *server_id, struct kap_str hostname)
+void kap_crash_set_record_file(const char *path, const char *server_id, struct kap_str hostname)
 {
-    snprintf(records.path, sizeof records.path, "%s", path);
-    snprintf(records.server_id, sizeof records.server_id, "%s", server_id);
-    snprintf(records.hostname, sizeof records.hostname, "%.*s", KAP_STR_ARG(hostname));
-    make_plain(records.hostname);
-    records.is_set = true;
+    snprintf(record_file.path, sizeof record_file.path, "%s", path);
+    snprintf(record_file.server_id, sizeof record_file.server_id, "%s", server_id);
+    snprintf(record_file.hostname, sizeof record_file.hostname, "%.*s", KAP_STR_ARG(hostname));
+    sanitize_for_json(record_file.hostname);
+    record_file.is_set = true;
 }
 
-void kap_crash_on_record(bool (*fn)(void *ctx), void *ctx)
+void kap_crash_set_record_hook(bool (*fn)(void *ctx), void *ctx)
 {
     if (fn)
-        on_record_ctx = ctx;
-    on_record = fn;
+        record_hook_ctx = ctx;
+    record_hook = fn;
 }

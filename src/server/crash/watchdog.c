@@ -13,17 +13,17 @@ enum {
     LOOP_FATAL_S = 30,
     /* Converting large files of an earlier release takes long. The unit allows five minutes for a start. */
     START_FATAL_S = 240,
-    TURN_MS = 1000,
+    PROGRESS_INTERVAL_MS = 1000,
 };
 
 struct kap_watchdog {
     struct kap_watched_thread main_thread;
     bool watches_main_thread;
-    uv_timer_t turn;
+    uv_timer_t progress_timer;
     pthread_t thread;
     kap_mutex lock;
     pthread_cond_t changed;
-    bool stops;
+    bool should_stop;
 };
 
 /* The thread that hangs may hold a lock of the log, so the line does not take the usual way. */
@@ -36,12 +36,12 @@ static void log_change(const char *before, const char *now)
         kap_log(KAP_LOG_INFO, "run", "all threads make progress again");
 }
 
-static void check(void)
+static void check_threads(void)
 {
     struct kap_watched_thread hung;
     const char *before = kap_hanging_thread();
     if (kap_watched_tick(&hung))
-        kap_crash_hung(&hung);
+        kap_crash_abort_hung_thread(&hung);
     log_change(before, kap_hanging_thread());
 }
 
@@ -56,13 +56,13 @@ static int64_t read_report_interval(void)
 }
 
 /* Time is counted in waits, so that a suspension of the process is not taken for a hang. */
-static void *run(void *arg)
+static void *run_watchdog(void *arg)
 {
     struct kap_watchdog *w = arg;
     const int64_t interval_ns = read_report_interval();
     int64_t to_check_ns = KAP_S, to_report_ns = interval_ns == INT64_MAX ? INT64_MAX : KAP_MIN(interval_ns, KAP_S);
     kap_lock(&w->lock);
-    while (!w->stops) {
+    while (!w->should_stop) {
         const int64_t wait_ns = KAP_MIN(to_check_ns, to_report_ns);
         if (kap_cond_wait_for(&w->changed, &w->lock, wait_ns) == 0)
             continue;
@@ -70,11 +70,11 @@ static void *run(void *arg)
         to_check_ns -= wait_ns;
         to_report_ns -= wait_ns;
         if (to_check_ns == 0) {
-            check();
+            check_threads();
             to_check_ns = KAP_S;
         }
         if (to_report_ns == 0) {
-            kap_notify("WATCHDOG=1");
+            kap_systemd_notify("WATCHDOG=1");
             to_report_ns = interval_ns;
         }
         kap_lock(&w->lock);
@@ -83,7 +83,7 @@ static void *run(void *arg)
     return NULL;
 }
 
-static void destroy(struct kap_watchdog *w)
+static void free_watchdog(struct kap_watchdog *w)
 {
     pthread_cond_destroy(&w->changed);
     kap_mutex_destroy(&w->lock);
@@ -95,8 +95,8 @@ enum kap_status kap_watchdog_new(struct kap_watchdog **ret, struct kap_error *er
     struct kap_watchdog *w = KAP_NEW(struct kap_watchdog);
     kap_mutex_init(&w->lock, "crash/watchdog");
     pthread_cond_init(&w->changed, NULL);
-    if (kap_thread_start(&w->thread, "watchdog", run, w) != 0) {
-        destroy(w);
+    if (kap_thread_start(&w->thread, "watchdog", run_watchdog, w) != 0) {
+        free_watchdog(w);
         return kap_fail(err, KAP_ELIMIT, "cannot start the thread of the watchdog");
     }
     w->main_thread = (struct kap_watched_thread){ .name = "the start of the server", .fatal_s = START_FATAL_S };
@@ -106,7 +106,7 @@ enum kap_status kap_watchdog_new(struct kap_watchdog **ret, struct kap_error *er
     return KAP_OK;
 }
 
-static void on_turn(uv_timer_t *timer)
+static void on_progress_timer(uv_timer_t *timer)
 {
     kap_progress_made();
 }
@@ -116,10 +116,10 @@ void kap_watchdog_run_loop(struct kap_watchdog *w, struct kap_loop *loop)
     kap_watched_end(&w->main_thread);
     w->main_thread = (struct kap_watched_thread){ .name = "the control loop", .fatal_s = LOOP_FATAL_S };
     kap_watched_begin(&w->main_thread);
-    uv_timer_init(kap_loop_uv(loop), &w->turn);
-    uv_timer_start(&w->turn, on_turn, TURN_MS, TURN_MS);
+    uv_timer_init(kap_loop_uv(loop), &w->progress_timer);
+    uv_timer_start(&w->progress_timer, on_progress_timer, PROGRESS_INTERVAL_MS, PROGRESS_INTERVAL_MS);
     kap_loop_run(loop);
-    uv_close((uv_handle_t *)&w->turn, NULL);
+    uv_close((uv_handle_t *)&w->progress_timer, NULL);
     kap_watched_end(&w->main_thread);
     w->watches_main_thread = false;
 }
@@ -131,9 +131,9 @@ void kap_watchdog_free(struct kap_watchdog *w)
     if (w->watches_main_thread)
         kap_watched_end(&w->main_thread);
     kap_lock(&w->lock);
-    w->stops = true;
+    w->should_stop = true;
     pthread_cond_signal(&w->changed);
     kap_unlock(&w->lock);
     kap_thread_join(w->thread);
-    destroy(w);
+    free_watchdog(w);
 }

@@ -13,11 +13,11 @@
 enum {
     MAGIC = (int)0xED0CDAED,
     VERSION = 2,
-    PAGE_HEADER = 16, /* id 8, flags 2, count 2, overflow 4 */
+    PAGE_HEADER_BYTES = 16, /* id 8, flags 2, count 2, overflow 4 */
     /* magic, version, page size, flags: 4 each; root, sequence, freelist, pages, transaction, checksum: 8 */
     META_BYTES = 64,
-    ELEMENT = 16,
-    BUCKET_HEADER = 16, /* root 8, sequence 8 */
+    ELEMENT_BYTES = 16,
+    BUCKET_HEADER_BYTES = 16, /* root 8, sequence 8 */
     BRANCH = 1,
     LEAF = 2,
     META = 4,
@@ -65,24 +65,24 @@ static uint64_t fnv1a(const char *p, size_t n)
 }
 
 /* One of the two descriptions of the file, at `at`; NULL: none, or a damaged one. */
-static const char *meta_at(struct kap_str bytes, size_t at)
+static const char *get_meta(struct kap_str bytes, size_t at)
 {
-    if (at + PAGE_HEADER + META_BYTES > bytes.n || !(get16(bytes.p + at + 8) & META))
+    if (at + PAGE_HEADER_BYTES + META_BYTES > bytes.n || !(get16(bytes.p + at + 8) & META))
         return NULL;
-    const char *m = bytes.p + at + PAGE_HEADER;
+    const char *m = bytes.p + at + PAGE_HEADER_BYTES;
     const uint64_t sum = get64(m + 56);
     const uint32_t page_size = get32(m + 8);
-    const bool sound = get32(m) == (uint32_t)MAGIC && get32(m + 4) == VERSION && (sum == 0 || sum == fnv1a(m, 56)) &&
-                       page_size >= 512 && page_size <= 1 << 20 && (page_size & (page_size - 1)) == 0;
-    return sound ? m : NULL;
+    const bool is_valid = get32(m) == (uint32_t)MAGIC && get32(m + 4) == VERSION && (sum == 0 || sum == fnv1a(m, 56)) &&
+                          page_size >= 512 && page_size <= 1 << 20 && (page_size & (page_size - 1)) == 0;
+    return is_valid ? m : NULL;
 }
 
 /* The newer one counts; a transaction that was cut off damaged the other. */
 static enum kap_status read_meta(struct kap_bolt *db, struct kap_error *err)
 {
-    const char *best = meta_at(db->bytes, 0);
+    const char *best = get_meta(db->bytes, 0);
     for (size_t size = 512; size <= 1 << 20; size *= 2) {
-        const char *m = meta_at(db->bytes, size);
+        const char *m = get_meta(db->bytes, size);
         if (m && get32(m + 8) == size && (!best || get64(m + 48) > get64(best + 48)))
             best = m;
     }
@@ -155,24 +155,24 @@ struct walk {
     bool (*fn)(void *ctx, const struct kap_bolt_item *item);
     void *ctx;
     uint64_t pages, damaged; /* looked at, of which nothing came */
-    bool over;
+    bool is_stopped;
 };
 
 /* A page with those that continue it; false: there is none of that number. */
-static bool page_at(const struct kap_bolt *db, uint64_t id, struct kap_str *ret)
+static bool get_page(const struct kap_bolt *db, uint64_t id, struct kap_str *ret)
 {
     if (id < 2 || id >= db->npages)
         return false;
     const size_t at = (size_t)id * db->page_size;
-    const uint64_t more = get32(db->bytes.p + at + 12);
-    if (more >= db->npages - id)
+    const uint64_t overflow_pages = get32(db->bytes.p + at + 12);
+    if (overflow_pages >= db->npages - id)
         return false;
-    *ret = kap_strn(db->bytes.p + at, (size_t)(more + 1) * db->page_size);
+    *ret = kap_strn(db->bytes.p + at, (size_t)(overflow_pages + 1) * db->page_size);
     return true;
 }
 
 /* `n` bytes at `pos` behind an element; false: beyond the page. */
-static bool slice(struct kap_str page, size_t element, uint32_t pos, uint32_t n, struct kap_str *ret)
+static bool get_slice(struct kap_str page, size_t element, uint32_t pos, uint32_t n, struct kap_str *ret)
 {
     const size_t from = element + pos;
     if (from > page.n || n > page.n - from)
@@ -181,29 +181,29 @@ static bool slice(struct kap_str page, size_t element, uint32_t pos, uint32_t n,
     return true;
 }
 
-static bool leaf_item(const struct kap_bolt *db, struct kap_str page, size_t at, struct kap_bolt_item *ret)
+static bool read_leaf_item(const struct kap_bolt *db, struct kap_str page, size_t at, struct kap_bolt_item *ret)
 {
     const char *e = page.p + at;
     const uint32_t pos = get32(e + 4), nkey = get32(e + 8), nvalue = get32(e + 12);
-    if (!slice(page, at, pos, nkey, &ret->key) || !slice(page, at + nkey, pos, nvalue, &ret->value))
+    if (!get_slice(page, at, pos, nkey, &ret->key) || !get_slice(page, at + nkey, pos, nvalue, &ret->value))
         return false;
     ret->is_bucket = get32(e) & IS_BUCKET;
     if (!ret->is_bucket)
         return true;
-    if (ret->value.n < BUCKET_HEADER)
+    if (ret->value.n < BUCKET_HEADER_BYTES)
         return false;
     ret->bucket = (struct kap_bolt_bucket){ .db = db, .root = get64(ret->value.p) };
     if (ret->bucket.root == 0)
-        ret->bucket.inline_page = kap_strn(ret->value.p + BUCKET_HEADER, ret->value.n - BUCKET_HEADER);
+        ret->bucket.inline_page = kap_strn(ret->value.p + BUCKET_HEADER_BYTES, ret->value.n - BUCKET_HEADER_BYTES);
     return true;
 }
 
 static void walk_page(struct walk *w, struct kap_str page, int depth);
 
-static void walk_id(struct walk *w, uint64_t id, int depth)
+static void walk_subtree(struct walk *w, uint64_t id, int depth)
 {
     struct kap_str page;
-    if (depth < MAX_DEPTH && w->pages++ < w->db->npages && page_at(w->db, id, &page))
+    if (depth < MAX_DEPTH && w->pages++ < w->db->npages && get_page(w->db, id, &page))
         walk_page(w, page, depth);
     else
         w->damaged++;
@@ -211,19 +211,19 @@ static void walk_id(struct walk *w, uint64_t id, int depth)
 
 static void walk_page(struct walk *w, struct kap_str page, int depth)
 {
-    const unsigned flags = page.n < PAGE_HEADER ? 0 : get16(page.p + 8);
+    const unsigned flags = page.n < PAGE_HEADER_BYTES ? 0 : get16(page.p + 8);
     const size_t n = flags ? get16(page.p + 10) : 0;
-    if (!(flags & (BRANCH | LEAF)) || PAGE_HEADER + n * ELEMENT > page.n) {
+    if (!(flags & (BRANCH | LEAF)) || PAGE_HEADER_BYTES + n * ELEMENT_BYTES > page.n) {
         w->damaged++;
         return;
     }
-    for (size_t i = 0; i < n && !w->over; i++) {
-        const size_t at = PAGE_HEADER + i * ELEMENT;
+    for (size_t i = 0; i < n && !w->is_stopped; i++) {
+        const size_t at = PAGE_HEADER_BYTES + i * ELEMENT_BYTES;
         struct kap_bolt_item item = { 0 };
         if (flags & BRANCH)
-            walk_id(w, get64(page.p + at + 8), depth + 1);
-        else if (leaf_item(w->db, page, at, &item))
-            w->over = !w->fn(w->ctx, &item);
+            walk_subtree(w, get64(page.p + at + 8), depth + 1);
+        else if (read_leaf_item(w->db, page, at, &item))
+            w->is_stopped = !w->fn(w->ctx, &item);
         else
             w->damaged++;
     }
@@ -241,21 +241,21 @@ enum kap_status kap_bolt_each(const struct kap_bolt_bucket *bucket,
     if (bucket->root == 0)
         walk_page(&w, bucket->inline_page, 0);
     else
-        walk_id(&w, bucket->root, 0);
+        walk_subtree(&w, bucket->root, 0);
     return w.damaged == 0
                ? KAP_OK
                : kap_fail(err, KAP_EINVAL, "%llu of its pages or entries are damaged", (unsigned long long)w.damaged);
 }
 
-struct find {
+struct bucket_search {
     struct kap_str name;
     struct kap_bolt_bucket *ret;
     bool found;
 };
 
-static bool is_it(void *ctx, const struct kap_bolt_item *item)
+static bool match_bucket(void *ctx, const struct kap_bolt_item *item)
 {
-    struct find *f = ctx;
+    struct bucket_search *f = ctx;
     f->found = item->is_bucket && kap_str_eq(item->key, f->name);
     if (f->found)
         *f->ret = item->bucket;
@@ -265,8 +265,8 @@ static bool is_it(void *ctx, const struct kap_bolt_item *item)
 enum kap_status kap_bolt_find(const struct kap_bolt_bucket *in, struct kap_str name, struct kap_bolt_bucket *ret,
                               struct kap_error *err)
 {
-    struct find f = { .name = name, .ret = ret };
-    const enum kap_status st = kap_bolt_each(in, is_it, &f, err);
+    struct bucket_search f = { .name = name, .ret = ret };
+    const enum kap_status st = kap_bolt_each(in, match_bucket, &f, err);
     return f.found        ? KAP_OK
            : st != KAP_OK ? st
                           : kap_fail(err, KAP_ENOTFOUND, "there is no bucket \"%.*s\"", KAP_STR_ARG(name));

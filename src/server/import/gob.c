@@ -8,7 +8,7 @@
 enum { MAX_DEPTH = 64, MAX_TYPES = 1024, MAX_FIELDS = 4096 };
 
 /* Types that a stream need not define. */
-enum { BOOL = 1, INT, UINT, FLOAT, BYTES, STRING, COMPLEX, INTERFACE, WIRE_TYPE = 16, FIRST_OWN = 64 };
+enum { BOOL = 1, INT, UINT, FLOAT, BYTES, STRING, COMPLEX, INTERFACE, WIRE_TYPE = 16, FIRST_USER_TYPE = 64 };
 
 struct field {
     struct kap_str name;
@@ -32,7 +32,7 @@ struct reader {
     struct kap_error *err;
 };
 
-static enum kap_status damaged(struct reader *r, const char *what)
+static enum kap_status fail_damaged(struct reader *r, const char *what)
 {
     return kap_fail(r->err, KAP_EINVAL, "is damaged: %s", what);
 }
@@ -42,14 +42,14 @@ static enum kap_status damaged(struct reader *r, const char *what)
 static enum kap_status read_uint(struct reader *r, uint64_t *ret)
 {
     if (r->p == r->end)
-        return damaged(r, "it ends too early");
+        return fail_damaged(r, "it ends too early");
     const unsigned char first = (unsigned char)*r->p++;
     *ret = first;
     if (first < 0x80)
         return KAP_OK;
     const size_t n = 256 - (size_t)first;
     if (n > 8 || n > (size_t)(r->end - r->p))
-        return damaged(r, "a number");
+        return fail_damaged(r, "a number");
     *ret = 0;
     for (size_t i = 0; i < n; i++)
         *ret = *ret << 8 | (unsigned char)*r->p++;
@@ -71,7 +71,7 @@ static enum kap_status read_length(struct reader *r, size_t *ret)
     uint64_t n = 0;
     KAP_TRY(read_uint(r, &n));
     if (n > (uint64_t)(r->end - r->p))
-        return damaged(r, "a length");
+        return fail_damaged(r, "a length");
     *ret = (size_t)n;
     return KAP_OK;
 }
@@ -88,22 +88,22 @@ static enum kap_status read_text(struct reader *r, struct kap_str *ret)
 /* --- what a stream says of its types --- */
 
 /* The next field of a struct that is being read; *number 0: it ends. */
-static enum kap_status next_field(struct reader *r, uint64_t *number)
+static enum kap_status read_field_number(struct reader *r, uint64_t *number)
 {
     uint64_t delta = 0;
     KAP_TRY(read_uint(r, &delta));
     if (delta > MAX_FIELDS || *number + delta > MAX_FIELDS)
-        return damaged(r, "a field that does not exist");
+        return fail_damaged(r, "a field that does not exist");
     *number = delta ? *number + delta : 0;
     return KAP_OK;
 }
 
 /* Name and number of a type. */
-static enum kap_status read_common(struct reader *r, struct type *t)
+static enum kap_status read_common_type(struct reader *r, struct type *t)
 {
     int64_t id;
     for (uint64_t field = 0;;) {
-        KAP_TRY(next_field(r, &field));
+        KAP_TRY(read_field_number(r, &field));
         if (field == 0)
             return KAP_OK;
         if (field == 1)
@@ -111,7 +111,7 @@ static enum kap_status read_common(struct reader *r, struct type *t)
         else if (field == 2)
             KAP_TRY(read_int(r, &id));
         else
-            return damaged(r, "a type");
+            return fail_damaged(r, "a type");
     }
 }
 
@@ -120,13 +120,13 @@ static enum kap_status read_fields(struct reader *r, struct type *t)
     size_t n = 0;
     KAP_TRY(read_length(r, &n));
     if (n > MAX_FIELDS || t->fields)
-        return damaged(r, "a struct has too many fields");
+        return fail_damaged(r, "a struct has too many fields");
     t->fields = KAP_ARRAY(struct field, n + 1);
     for (; t->nfields < n; t->nfields++) {
         struct field *f = &t->fields[t->nfields];
         *f = (struct field){ .name = KAP_STR("") };
         for (uint64_t field = 0;;) {
-            KAP_TRY(next_field(r, &field));
+            KAP_TRY(read_field_number(r, &field));
             if (field == 0)
                 break;
             if (field == 1)
@@ -134,22 +134,22 @@ static enum kap_status read_fields(struct reader *r, struct type *t)
             else if (field == 2)
                 KAP_TRY(read_int(r, &f->type));
             else
-                return damaged(r, "a field of a type");
+                return fail_damaged(r, "a field of a type");
         }
     }
     return KAP_OK;
 }
 
 /* The description of one kind of type, of which `kind` is what the stream says. */
-static enum kap_status read_shape(struct reader *r, struct type *t)
+static enum kap_status read_type_details(struct reader *r, struct type *t)
 {
     int64_t ignored;
     for (uint64_t field = 0;;) {
-        KAP_TRY(next_field(r, &field));
+        KAP_TRY(read_field_number(r, &field));
         if (field == 0)
             return KAP_OK;
         if (field == 1)
-            KAP_TRY(read_common(r, t));
+            KAP_TRY(read_common_type(r, t));
         else if (field == 2 && t->kind == STRUCT)
             KAP_TRY(read_fields(r, t));
         else if (field == 2 && t->kind != OPAQUE)
@@ -157,25 +157,25 @@ static enum kap_status read_shape(struct reader *r, struct type *t)
         else if (field == 3 && (t->kind == MAP || t->kind == ARRAY))
             KAP_TRY(read_int(r, t->kind == MAP ? &t->element : &ignored));
         else
-            return damaged(r, "a type");
+            return fail_damaged(r, "a type");
     }
 }
 
 static enum kap_status read_type(struct reader *r, int64_t id)
 {
     if (r->ntypes == MAX_TYPES)
-        return damaged(r, "too many types");
+        return fail_damaged(r, "too many types");
     KAP_GROW(r->types, r->cap, r->ntypes + 1);
     struct type *t = &r->types[r->ntypes++];
     *t = (struct type){ .id = id, .name = KAP_STR("") };
     for (uint64_t field = 0;;) {
-        KAP_TRY(next_field(r, &field));
+        KAP_TRY(read_field_number(r, &field));
         if (field == 0)
             return KAP_OK;
         if (field > 7)
-            return damaged(r, "a type");
+            return fail_damaged(r, "a type");
         t->kind = field > OPAQUE ? OPAQUE : (int)field - 1;
-        KAP_TRY(read_shape(r, t));
+        KAP_TRY(read_type_details(r, t));
     }
 }
 
@@ -199,7 +199,7 @@ static enum kap_status read_type_id(struct reader *r, bool is_interface, int64_t
         if (*ret >= 0)
             return KAP_OK;
         if (*ret == INT64_MIN)
-            return damaged(r, "the number of a type");
+            return fail_damaged(r, "the number of a type");
         KAP_TRY(read_type(r, -*ret));
         if (is_interface)
             KAP_TRY(read_uint(r, &length));
@@ -211,7 +211,7 @@ static enum kap_status read_type_id(struct reader *r, bool is_interface, int64_t
 static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret);
 
 /* The layout of time.Time.MarshalBinary: version, seconds since year 1, nanoseconds, minutes of the zone; big-endian. */
-static json_t *time_of(struct kap_str s)
+static json_t *decode_time(struct kap_str s)
 {
     const int64_t year_1 = INT64_C(-62135596800);
     uint64_t seconds = 0, ns = 0;
@@ -229,7 +229,7 @@ static json_t *time_of(struct kap_str s)
     return json_integer(total);
 }
 
-static json_t *text_of(struct kap_str s)
+static json_t *make_json_string(struct kap_str s)
 {
     return json_stringn_nocheck(s.n ? s.p : "", s.n);
 }
@@ -248,7 +248,7 @@ static enum kap_status read_basic(struct reader *r, int64_t type, json_t **ret)
     case BYTES:
     case STRING:
         KAP_TRY(read_text(r, &s));
-        *ret = text_of(s);
+        *ret = make_json_string(s);
         return KAP_OK;
     case BOOL:
     case UINT:
@@ -264,7 +264,7 @@ static enum kap_status read_basic(struct reader *r, int64_t type, json_t **ret)
         if (!*ret) /* neither infinity nor "not a number" is JSON */
             *ret = json_null();
         return KAP_OK;
-    default: return damaged(r, "a value of an unknown type");
+    default: return fail_damaged(r, "a value of an unknown type");
     }
 }
 
@@ -284,7 +284,7 @@ static enum kap_status read_interface(struct reader *r, json_t **ret)
     const struct type *t = find_type(r, type);
     if (!t || t->kind != STRUCT)
         KAP_TRY(read_uint(r, &zero));
-    return zero ? damaged(r, "a value") : read_value(r, type, ret);
+    return zero ? fail_damaged(r, "a value") : read_value(r, type, ret);
 }
 
 static enum kap_status read_struct(struct reader *r, const struct type *t, json_t *into)
@@ -293,11 +293,11 @@ static enum kap_status read_struct(struct reader *r, const struct type *t, json_
     const struct field *fields = t->fields; /* further types may move `t`, not these */
     for (uint64_t field = 0;;) {
         json_t *v = NULL;
-        KAP_TRY(next_field(r, &field));
+        KAP_TRY(read_field_number(r, &field));
         if (field == 0)
             return KAP_OK;
         if (field > n)
-            return damaged(r, "a field that does not exist");
+            return fail_damaged(r, "a field that does not exist");
         const enum kap_status st = read_value(r, fields[field - 1].type, &v);
         if (st != KAP_OK) {
             json_decref(v);
@@ -308,7 +308,7 @@ static enum kap_status read_struct(struct reader *r, const struct type *t, json_
 }
 
 /* Keys of maps are texts or numbers. */
-static void put_pair(json_t *into, const json_t *key, json_t *v)
+static void put_map_entry(json_t *into, const json_t *key, json_t *v)
 {
     char number[32];
     if (json_is_string(key)) {
@@ -331,7 +331,7 @@ static enum kap_status read_items(struct reader *r, const struct type *t, json_t
         if (st == KAP_OK)
             st = read_value(r, element, &v);
         if (st == KAP_OK && is_map)
-            put_pair(into, key, v);
+            put_map_entry(into, key, v);
         else if (st == KAP_OK)
             json_array_append_new(into, v);
         else
@@ -345,9 +345,9 @@ static enum kap_status read_items(struct reader *r, const struct type *t, json_t
 /* What was read of a value that fails is in *ret, for the caller to drop. */
 static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret)
 {
-    if (type == INTERFACE || type >= FIRST_OWN) {
+    if (type == INTERFACE || type >= FIRST_USER_TYPE) {
         if (r->depth >= MAX_DEPTH)
-            return damaged(r, "it is nested too deeply");
+            return fail_damaged(r, "it is nested too deeply");
     }
     const struct type *t = find_type(r, type);
     enum kap_status st;
@@ -361,7 +361,7 @@ static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret)
         const bool is_time = kap_str_is(t->name, "Time");
         st = read_text(r, &s);
         if (st == KAP_OK)
-            *ret = is_time ? time_of(s) : text_of(s);
+            *ret = is_time ? decode_time(s) : make_json_string(s);
     } else {
         *ret = t->kind == STRUCT || t->kind == MAP ? json_object() : json_array();
         st = t->kind == STRUCT ? read_struct(r, t, *ret) : read_items(r, t, *ret);
@@ -378,7 +378,7 @@ static enum kap_status read_stream(struct reader *r, json_t **ret)
     const struct type *t = find_type(r, type);
     if (!t || t->kind != STRUCT)
         KAP_TRY(read_uint(r, &zero));
-    return zero ? damaged(r, "a value") : read_value(r, type, ret);
+    return zero ? fail_damaged(r, "a value") : read_value(r, type, ret);
 }
 
 enum kap_status kap_gob_read(struct kap_str data, struct json_t **ret, struct kap_error *err)

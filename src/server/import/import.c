@@ -16,19 +16,19 @@
 #include <errno.h>
 #include <unistd.h>
 
-enum what { TASKS, TEMPLATES, HANDLERS, OVERRIDES, USERS, TOPICS, STATES, RECORDINGS, REPLAYS, LOADED, KINDS };
+enum item_kind { TASKS, TEMPLATES, HANDLERS, OVERRIDES, USERS, TOPICS, STATES, RECORDINGS, REPLAYS, LOADED, KINDS };
 
 struct kap_import {
     const struct kap_config *config;
     struct kap_str server_id;
-    char *data_dir, *file, *begun, *done;
+    char *data_dir, *file, *request_path, *done_path;
     struct kap_catalog_db *catalog;
     struct kap_alert_db *alerts;
-    struct kap_map *there; /* definitions of this server: "KIND ID" */
+    struct kap_map *existing; /* definitions of this server: "KIND ID" */
     size_t ndefinitions;
     struct kap_hlc clock;
     struct {
-        size_t taken, there, failed;
+        size_t taken, existing, failed;
     } counts[KINDS];
     struct kap_arena *arena;
     struct kap_recording *recordings;
@@ -40,7 +40,7 @@ struct kap_import {
 static const char *const names[KINDS] = { "task",  "template",    "handler",   "override", "user",
                                           "topic", "event state", "recording", "replay",   "load item" };
 
-static void lost(struct kap_import *t, enum what what, struct kap_str id, const struct kap_error *err)
+static void report_failure(struct kap_import *t, enum item_kind what, struct kap_str id, const struct kap_error *err)
 {
     t->counts[what].failed++;
     kap_log(KAP_LOG_WARN, "takeover", "could not be imported", kap_kv_s("kind", names[what]), kap_kv_n("id", id),
@@ -49,34 +49,34 @@ static void lost(struct kap_import *t, enum what what, struct kap_str id, const 
 
 /* --- what this server has --- */
 
-static char *key_of(int kind, struct kap_str id)
+static char *make_key(int kind, struct kap_str id)
 {
     return kap_asprintf("%d %.*s", kind, KAP_STR_ARG(id));
 }
 
 /* Members and key rings are no definitions of users. What was deleted is one: it must not come back. */
-static void note_row(void *ctx, const struct kap_catalog_row *row)
+static void note_existing_row(void *ctx, const struct kap_catalog_row *row)
 {
     struct kap_import *t = ctx;
-    KAP_AUTO_FREE char *key = key_of(row->kind, row->id);
+    KAP_AUTO_FREE char *key = make_key(row->kind, row->id);
     if (!row->deleted)
-        kap_map_put(t->there, kap_str(key), t);
+        kap_map_put(t->existing, kap_str(key), t);
     t->ndefinitions += row->kind != KAP_CATALOG_MEMBER && row->kind != KAP_CATALOG_KEYRING;
     if (row->stamp > t->clock.last)
         t->clock.last = row->stamp;
 }
 
-static void put_definition(struct kap_import *t, enum what what, int kind, struct kap_str id, struct kap_str json)
+static void put_definition(struct kap_import *t, enum item_kind what, int kind, struct kap_str id, struct kap_str json)
 {
-    KAP_AUTO_FREE char *key = key_of(kind, id);
+    KAP_AUTO_FREE char *key = make_key(kind, id);
     struct kap_error err;
-    if (kap_map_get(t->there, kap_str(key))) {
-        t->counts[what].there++;
+    if (kap_map_get(t->existing, kap_str(key))) {
+        t->counts[what].existing++;
         return;
     }
     if (json.n > KAP_CATALOG_BLOB_BYTES || id.n > KAP_CATALOG_ID_BYTES || id.n == 0) {
         (void)kap_fail(&err, KAP_ELIMIT, "is larger than a definition may be, or has no name");
-        lost(t, what, id, &err);
+        report_failure(t, what, id, &err);
         return;
     }
     const struct kap_catalog_row row = { .kind = kind,
@@ -90,42 +90,42 @@ static void put_definition(struct kap_import *t, enum what what, int kind, struc
 
 /* --- records --- */
 
-struct store {
+struct old_store {
     const char *bucket, *prefix;
-    enum what what;
+    enum item_kind what;
     enum kap_catalog_kind kind;
     enum kap_status (*convert)(struct kap_str record, struct kap_buf *out, struct kap_error *err); /* of definitions */
-    void (*take)(struct kap_import *t, struct kap_str id, struct kap_str record);                  /* of all else */
+    void (*import)(struct kap_import *t, struct kap_str id, struct kap_str record);                /* of all else */
 };
 
-static void take_state(struct kap_import *t, struct kap_str topic, struct kap_str id, const json_t *state)
+static void import_state(struct kap_import *t, struct kap_str topic, struct kap_str id, const json_t *state)
 {
     struct kap_event *ev;
     struct kap_error err;
-    if (kap_old_state(topic, id, state, &ev, &err) != KAP_OK) {
-        lost(t, STATES, id, &err);
+    if (kap_old_convert_state(topic, id, state, &ev, &err) != KAP_OK) {
+        report_failure(t, STATES, id, &err);
         return;
     }
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    kap_alerts_pack_state(ev, &blob);
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    kap_alerts_pack_state(ev, &encoded);
     /* As old as the event, on every member: whatever comes from now on is newer. */
     const int64_t ms = KAP_MIN(ev->time_ns, kap_clock_wall(&kap_clock_system)) / 1000000;
-    kap_alert_db_put_state(t->alerts, topic, id, (uint64_t)KAP_MAX(ms, 1) << 16, kap_buf_str(&blob));
+    kap_alert_db_put_state(t->alerts, topic, id, (uint64_t)KAP_MAX(ms, 1) << 16, kap_buf_str(&encoded));
     kap_event_unref(ev);
     t->counts[STATES].taken++;
 }
 
 /* Up to 1.6 a topic is one record with all its events. */
-static void take_topic(struct kap_import *t, struct kap_str topic, struct kap_str record)
+static void import_topic_record(struct kap_import *t, struct kap_str topic, struct kap_str record)
 {
     struct kap_error err;
     json_t *value, *state;
     const char *id;
-    if (kap_old_value(record, &value, &err) != KAP_OK) {
-        lost(t, TOPICS, topic, &err);
+    if (kap_old_unwrap_value(record, &value, &err) != KAP_OK) {
+        report_failure(t, TOPICS, topic, &err);
         return;
     }
-    json_object_foreach(json_object_get(value, "event-states"), id, state) take_state(t, topic, kap_str(id), state);
+    json_object_foreach(json_object_get(value, "event-states"), id, state) import_state(t, topic, kap_str(id), state);
     json_decref(value);
     t->counts[TOPICS].taken++;
 }
@@ -136,46 +136,46 @@ struct topic {
     struct kap_str name;
 };
 
-static bool each_state(void *ctx, const struct kap_bolt_item *item)
+static bool import_state_item(void *ctx, const struct kap_bolt_item *item)
 {
     const struct topic *topic = ctx;
     json_t *state = item->is_bucket ? NULL : json_loadb(item->value.p, item->value.n, 0, NULL);
-    take_state(topic->t, topic->name, item->key, state);
+    import_state(topic->t, topic->name, item->key, state);
     json_decref(state);
     return true;
 }
 
-static bool each_topic(void *ctx, const struct kap_bolt_item *item)
+static bool import_topic_bucket(void *ctx, const struct kap_bolt_item *item)
 {
     struct topic topic = { .t = ctx, .name = item->key };
     struct kap_error err;
     if (!item->is_bucket)
         return true;
-    if (kap_bolt_each(&item->bucket, each_state, &topic, &err) != KAP_OK)
-        lost(topic.t, TOPICS, item->key, &err);
+    if (kap_bolt_each(&item->bucket, import_state_item, &topic, &err) != KAP_OK)
+        report_failure(topic.t, TOPICS, item->key, &err);
     else
         topic.t->counts[TOPICS].taken++;
     return true;
 }
 
-static void take_recording(struct kap_import *t, struct kap_str id, struct kap_str record)
+static void import_recording(struct kap_import *t, struct kap_str id, struct kap_str record)
 {
     struct kap_error err;
     KAP_GROW(t->recordings, t->recordings_cap, t->nrecordings + 1);
-    if (kap_old_recording(record, t->arena, &t->recordings[t->nrecordings], &err) != KAP_OK) {
-        lost(t, RECORDINGS, id, &err);
+    if (kap_old_convert_recording(record, t->arena, &t->recordings[t->nrecordings], &err) != KAP_OK) {
+        report_failure(t, RECORDINGS, id, &err);
         return;
     }
     t->nrecordings++;
     t->counts[RECORDINGS].taken++;
 }
 
-static void take_replay(struct kap_import *t, struct kap_str id, struct kap_str record)
+static void import_replay(struct kap_import *t, struct kap_str id, struct kap_str record)
 {
     struct kap_error err;
     KAP_GROW(t->replays, t->replays_cap, t->nreplays + 1);
-    if (kap_old_replay(record, t->arena, &t->replays[t->nreplays], &err) != KAP_OK) {
-        lost(t, REPLAYS, id, &err);
+    if (kap_old_convert_replay(record, t->arena, &t->replays[t->nreplays], &err) != KAP_OK) {
+        report_failure(t, REPLAYS, id, &err);
         return;
     }
     t->nreplays++;
@@ -183,7 +183,7 @@ static void take_replay(struct kap_import *t, struct kap_str id, struct kap_str 
 }
 
 /* "tasks/NAME": loaded from a file, and to be deleted with it. */
-static void take_loaded(struct kap_import *t, struct kap_str id, struct kap_str record)
+static void import_load_item(struct kap_import *t, struct kap_str id, struct kap_str record)
 {
     const char *slash = memchr(id.p, '/', id.n);
     if (slash == NULL)
@@ -193,32 +193,32 @@ static void take_loaded(struct kap_import *t, struct kap_str id, struct kap_str 
         t->counts[LOADED].taken++;
 }
 
-static const struct store stores[] = {
-    { "task_store", "/templates/data/", TEMPLATES, KAP_CATALOG_TEMPLATE, kap_old_template, NULL },
-    { "task_store", "/tasks/data/", TASKS, KAP_CATALOG_TASK, kap_old_task, NULL },
-    { "alert_store", "/handlers/data/", HANDLERS, KAP_CATALOG_HANDLER, kap_old_handler, NULL },
-    { "config_overrides", "/overrides/data/", OVERRIDES, KAP_CATALOG_CONFIG, kap_old_override, NULL },
-    { "user_store", "/users/data/", USERS, KAP_CATALOG_USER, kap_old_user, NULL },
-    { "alert_store", "/topics/data/", TOPICS, 0, NULL, take_topic },
-    { "recording_store", "/recordings/data/", RECORDINGS, 0, NULL, take_recording },
-    { "replay_store", "/replays/data/", REPLAYS, 0, NULL, take_replay },
-    { "load_items", "/load_items/data/", LOADED, 0, NULL, take_loaded },
+static const struct old_store stores[] = {
+    { "task_store", "/templates/data/", TEMPLATES, KAP_CATALOG_TEMPLATE, kap_old_convert_template, NULL },
+    { "task_store", "/tasks/data/", TASKS, KAP_CATALOG_TASK, kap_old_convert_task, NULL },
+    { "alert_store", "/handlers/data/", HANDLERS, KAP_CATALOG_HANDLER, kap_old_convert_handler, NULL },
+    { "config_overrides", "/overrides/data/", OVERRIDES, KAP_CATALOG_CONFIG, kap_old_convert_override, NULL },
+    { "user_store", "/users/data/", USERS, KAP_CATALOG_USER, kap_old_convert_user, NULL },
+    { "alert_store", "/topics/data/", TOPICS, 0, NULL, import_topic_record },
+    { "recording_store", "/recordings/data/", RECORDINGS, 0, NULL, import_recording },
+    { "replay_store", "/replays/data/", REPLAYS, 0, NULL, import_replay },
+    { "load_items", "/load_items/data/", LOADED, 0, NULL, import_load_item },
 };
 
 struct reading {
     struct kap_import *t;
-    const struct store *store;
+    const struct old_store *store;
 };
 
-static bool each_record(void *ctx, const struct kap_bolt_item *item)
+static bool import_record(void *ctx, const struct kap_bolt_item *item)
 {
     const struct reading *r = ctx;
     const size_t prefix = strlen(r->store->prefix);
     if (item->is_bucket || !kap_str_has_prefix(item->key, kap_str(r->store->prefix)))
         return true;
     const struct kap_str id = kap_strn(item->key.p + prefix, item->key.n - prefix);
-    if (r->store->take) {
-        r->store->take(r->t, id, item->value);
+    if (r->store->import) {
+        r->store->import(r->t, id, item->value);
         return true;
     }
     KAP_AUTO_BUF struct kap_buf json = { 0 };
@@ -226,12 +226,12 @@ static bool each_record(void *ctx, const struct kap_bolt_item *item)
     if (r->store->convert(item->value, &json, &err) == KAP_OK)
         put_definition(r->t, r->store->what, (int)r->store->kind, id, kap_buf_str(&json));
     else
-        lost(r->t, r->store->what, id, &err);
+        report_failure(r->t, r->store->what, id, &err);
     return true;
 }
 
-static void take_bucket(struct kap_import *t, const struct kap_bolt *old, const char *name,
-                        bool (*fn)(void *ctx, const struct kap_bolt_item *item), void *ctx)
+static void import_bucket(struct kap_import *t, const struct kap_bolt *old, const char *name,
+                          bool (*fn)(void *ctx, const struct kap_bolt_item *item), void *ctx)
 {
     const struct kap_bolt_bucket root = kap_bolt_root(old);
     struct kap_bolt_bucket bucket;
@@ -246,42 +246,42 @@ static void take_bucket(struct kap_import *t, const struct kap_bolt *old, const 
                 kap_kv_s("part", name), kap_kv_s("err", err.msg));
 }
 
-static void take_all(struct kap_import *t, const struct kap_bolt *old)
+static void import_all_buckets(struct kap_import *t, const struct kap_bolt *old)
 {
     for (size_t i = 0; i < KAP_COUNT(stores); i++) {
         if (stores[i].what == TOPICS && !t->alerts)
             continue;
-        take_bucket(t, old, stores[i].bucket, each_record, &(struct reading){ t, &stores[i] });
+        import_bucket(t, old, stores[i].bucket, import_record, &(struct reading){ t, &stores[i] });
     }
     if (t->alerts)
-        take_bucket(t, old, "topic_states_store", each_topic, t);
+        import_bucket(t, old, "topic_states_store", import_topic_bucket, t);
 }
 
 /* --- whether, and that it was done --- */
 
-static char *old_file(const struct kap_config *config, const char *data_dir)
+static char *find_old_file(const struct kap_config *config, const char *data_dir)
 {
     const struct kap_config_storage *storage = kap_config_section(config, "storage");
-    if (kap_config_given(config, "storage") && access(storage->boltdb.p, F_OK) == 0)
+    if (kap_config_is_given(config, "storage") && access(storage->boltdb.p, F_OK) == 0)
         return kap_strdup(storage->boltdb.p);
     return kap_asprintf("%s/kapacitor.db", data_dir);
 }
 
-static enum kap_status write_mark(const struct kap_import *t, struct kap_error *err)
+static enum kap_status write_marker_file(const struct kap_import *t, struct kap_error *err)
 {
     json_t *mark = json_object();
     json_object_set_new(mark, "file", json_string(t->file));
     for (size_t i = 0; i < KINDS; i++)
         json_object_set_new(mark, names[i], json_integer((json_int_t)t->counts[i].taken));
-    FILE *f = kap_create_private(t->begun);
+    FILE *f = kap_create_private(t->request_path);
     bool ok = f && json_dumpf(mark, f, JSON_INDENT(1)) == 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
     if (f && fclose(f) != 0)
         ok = false;
     json_decref(mark);
-    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", t->begun, strerror(errno));
+    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", t->request_path, strerror(errno));
 }
 
-static void keep_loaded(const struct kap_import *t)
+static void write_load_json(const struct kap_import *t)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/load.json", t->data_dir);
     FILE *f = t->counts[LOADED].taken && access(path, F_OK) != 0 ? kap_create_private(path) : NULL;
@@ -291,11 +291,11 @@ static void keep_loaded(const struct kap_import *t)
         (void)fclose(f);
 }
 
-static void report(const struct kap_import *t)
+static void log_summary(const struct kap_import *t)
 {
-    size_t there = 0, failed = 0;
+    size_t existing = 0, failed = 0;
     for (size_t i = 0; i < KINDS; i++) {
-        there += t->counts[i].there;
+        existing += t->counts[i].existing;
         failed += t->counts[i].failed;
     }
 #define COUNT(key, what) kap_kv_i(key, (int64_t)t->counts[what].taken)
@@ -303,7 +303,7 @@ static void report(const struct kap_import *t)
             "imported the store of an earlier Kapacitor; its file is unchanged", kap_kv_s("file", t->file),
             COUNT("tasks", TASKS), COUNT("templates", TEMPLATES), COUNT("handlers", HANDLERS), COUNT("topics", TOPICS),
             COUNT("event_states", STATES), COUNT("overrides", OVERRIDES), COUNT("users", USERS),
-            COUNT("recordings", RECORDINGS), COUNT("replays", REPLAYS), kap_kv_i("already_there", (int64_t)there),
+            COUNT("recordings", RECORDINGS), COUNT("replays", REPLAYS), kap_kv_i("already_there", (int64_t)existing),
             kap_kv_i("failed", (int64_t)failed));
 }
 
@@ -312,7 +312,7 @@ static enum kap_status open_stores(struct kap_import *t, struct kap_error *err)
     const struct kap_config_alert *alert = kap_config_section(t->config, "alert");
     uint64_t watermark;
     KAP_TRY(kap_catalog_db_open(t->data_dir, &t->catalog, err));
-    KAP_TRY(kap_catalog_db_load(t->catalog, note_row, t, &watermark, err));
+    KAP_TRY(kap_catalog_db_load(t->catalog, note_existing_row, t, &watermark, err));
     t->clock.last = KAP_MAX(t->clock.last, watermark);
     return alert->persist_topics ? kap_alert_db_open(t->data_dir, &t->alerts, err) : KAP_OK;
 }
@@ -327,10 +327,11 @@ static enum kap_status close_stores(struct kap_import *t, struct kap_error *err)
     return st;
 }
 
-static enum kap_status take(struct kap_import *t, const struct kap_bolt *old, bool *ret_done, struct kap_error *err)
+static enum kap_status import_if_allowed(struct kap_import *t, const struct kap_bolt *old, bool *ret_done,
+                                         struct kap_error *err)
 {
     KAP_TRY(open_stores(t, err));
-    if (t->ndefinitions > 0 && access(t->begun, F_OK) != 0) {
+    if (t->ndefinitions > 0 && access(t->request_path, F_OK) != 0) {
         kap_log(KAP_LOG_WARN, "takeover",
                 "an earlier Kapacitor left its store here; it is not imported, as this server has definitions of its "
                 "own: "
@@ -338,36 +339,36 @@ static enum kap_status take(struct kap_import *t, const struct kap_bolt *old, bo
                 kap_kv_s("file", t->file));
         return KAP_OK;
     }
-    KAP_TRY(write_mark(t, err));
-    take_all(t, old);
+    KAP_TRY(write_marker_file(t, err));
+    import_all_buckets(t, old);
     *ret_done = true;
     return KAP_OK;
 }
 
 /* Is there anything to do? Finds the file. */
-static bool is_wanted(struct kap_import *t)
+static bool is_import_due(struct kap_import *t)
 {
-    json_t *mark = json_load_file(t->begun, 0, NULL);
+    json_t *mark = json_load_file(t->request_path, 0, NULL);
     const char *file = json_string_value(json_object_get(mark, "file"));
-    t->file = file ? kap_strdup(file) : old_file(t->config, t->data_dir);
+    t->file = file ? kap_strdup(file) : find_old_file(t->config, t->data_dir);
     json_decref(mark);
-    return access(t->begun, F_OK) == 0 || (access(t->done, F_OK) != 0 && access(t->file, F_OK) == 0);
+    return access(t->request_path, F_OK) == 0 || (access(t->done_path, F_OK) != 0 && access(t->file, F_OK) == 0);
 }
 
-static struct kap_import *prepare(const struct kap_config *config, const char *data_dir)
+static struct kap_import *new_import(const struct kap_config *config, const char *data_dir)
 {
     struct kap_import *t = KAP_NEW(struct kap_import);
     t->config = config;
     t->data_dir = kap_strdup(data_dir);
-    t->begun = kap_asprintf("%s/takeover.part", data_dir);
-    t->done = kap_asprintf("%s/takeover.json", data_dir);
-    t->there = kap_map_new();
+    t->request_path = kap_asprintf("%s/takeover.part", data_dir);
+    t->done_path = kap_asprintf("%s/takeover.json", data_dir);
+    t->existing = kap_map_new();
     t->arena = kap_arena_new();
     t->loaded = json_pack("{s:{}, s:{}, s:{}}", "tasks", "templates", "handlers");
     return t;
 }
 
-static enum kap_status run(struct kap_import *t, bool *ret_done, struct kap_error *err)
+static enum kap_status import_file(struct kap_import *t, bool *ret_done, struct kap_error *err)
 {
     struct kap_bolt *old;
     enum kap_status st = kap_bolt_open(t->file, &old, err);
@@ -378,7 +379,7 @@ static enum kap_status run(struct kap_import *t, bool *ret_done, struct kap_erro
                 kap_kv_s("err", err->msg));
         return KAP_OK;
     }
-    st = take(t, old, ret_done, err);
+    st = import_if_allowed(t, old, ret_done, err);
     kap_bolt_close(old);
     struct kap_error why;
     const enum kap_status closed = close_stores(t, &why);
@@ -390,17 +391,17 @@ static enum kap_status run(struct kap_import *t, bool *ret_done, struct kap_erro
 enum kap_status kap_import_run(const struct kap_config *config, const struct kap_identity *identity,
                                const char *data_dir, struct kap_import **ret, struct kap_error *err)
 {
-    struct kap_import *t = prepare(config, data_dir);
+    struct kap_import *t = new_import(config, data_dir);
     bool done = false;
     t->server_id = kap_str(identity->server_id);
-    const enum kap_status st = is_wanted(t) ? run(t, &done, err) : KAP_OK;
+    const enum kap_status st = is_import_due(t) ? import_file(t, &done, err) : KAP_OK;
     *ret = NULL;
     if (st != KAP_OK || !done) {
         kap_import_free(t);
         return st;
     }
-    keep_loaded(t);
-    report(t);
+    write_load_json(t);
+    log_summary(t);
     *ret = t;
     return KAP_OK;
 }
@@ -409,12 +410,12 @@ void kap_import_replays(struct kap_import *t, struct kap_replays *replays)
 {
     struct kap_error err;
     for (size_t i = 0; i < t->nrecordings; i++)
-        kap_recording_take_over(replays, &t->recordings[i]);
+        kap_recording_import(replays, &t->recordings[i]);
     for (size_t i = 0; i < t->nreplays; i++)
-        kap_replay_take_over(replays, &t->replays[i]);
-    if (write_mark(t, &err) != KAP_OK)
+        kap_replay_import(replays, &t->replays[i]);
+    if (write_marker_file(t, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "takeover", "the next start will do it again", kap_kv_s("err", err.msg));
-    else if (rename(t->begun, t->done) != 0)
+    else if (rename(t->request_path, t->done_path) != 0)
         kap_log(KAP_LOG_ERROR, "takeover", "the next start will do it again", kap_kv_s("err", strerror(errno)));
 }
 
@@ -424,26 +425,26 @@ void kap_import_free(struct kap_import *t)
         return;
     json_decref(t->loaded);
     kap_arena_free(t->arena);
-    kap_map_free(t->there);
+    kap_map_free(t->existing);
     kap_free(t->recordings);
     kap_free(t->replays);
     kap_free(t->data_dir);
     kap_free(t->file);
-    kap_free(t->begun);
-    kap_free(t->done);
+    kap_free(t->request_path);
+    kap_free(t->done_path);
     kap_free(t);
 }
 
-enum kap_status kap_import_ask(const struct kap_config *config, const char *data_dir, const char *file,
-                               struct kap_error *err)
+enum kap_status kap_import_request(const struct kap_config *config, const char *data_dir, const char *file,
+                                   struct kap_error *err)
 {
     struct kap_bolt *old;
-    struct kap_import *t = prepare(config, data_dir);
-    t->file = file ? kap_strdup(file) : old_file(config, data_dir);
+    struct kap_import *t = new_import(config, data_dir);
+    t->file = file ? kap_strdup(file) : find_old_file(config, data_dir);
     enum kap_status st = kap_bolt_open(t->file, &old, err);
     if (st == KAP_OK) {
         kap_bolt_close(old);
-        st = write_mark(t, err);
+        st = write_marker_file(t, err);
     }
     kap_import_free(t);
     return st;

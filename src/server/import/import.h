@@ -24,7 +24,7 @@ void kap_import_replays(struct kap_import *t, struct kap_replays *replays);
 void kap_import_free(struct kap_import *t); /* NULL is fine */
 
 /* The next start takes over `file`; NULL: where the configuration says that the old server had it. */
-enum kap_status kap_import_ask(const struct kap_config *config, const char *data_dir, const char *file,
-                               struct kap_error *err);
+enum kap_status kap_import_request(const struct kap_config *config, const char *data_dir, const char *file,
+                                   struct kap_error *err);
 
 #endif

@@ -9,7 +9,7 @@
 
 /* --- parts --- */
 
-static json_t *member(const json_t *from, const char *name, json_t *otherwise)
+static json_t *get_field(const json_t *from, const char *name, json_t *otherwise)
 {
     json_t *v = json_object_get(from, name);
     if (v == NULL || json_is_null(v))
@@ -18,18 +18,18 @@ static json_t *member(const json_t *from, const char *name, json_t *otherwise)
     return json_incref(v);
 }
 
-static json_t *text(const json_t *from, const char *name)
+static json_t *get_text(const json_t *from, const char *name)
 {
-    return member(from, name, json_string(""));
+    return get_field(from, name, json_string(""));
 }
 
 /* Times before 1678, such as Go's zero time, are "never". */
-static json_t *moment(const json_t *from, const char *name)
+static json_t *get_time(const json_t *from, const char *name)
 {
-    return member(from, name, json_integer(0));
+    return get_field(from, name, json_integer(0));
 }
 
-static struct kap_str str_of(const json_t *from, const char *name, struct kap_arena *arena)
+static struct kap_str copy_text(const json_t *from, const char *name, struct kap_arena *arena)
 {
     return kap_arena_str(arena, kap_json_get_str(from, name));
 }
@@ -60,75 +60,76 @@ static enum kap_status read_gob(struct kap_str record, json_t **ret, struct kap_
 
 enum { VAR_UNKNOWN, VAR_BOOL, VAR_INT, VAR_FLOAT, VAR_STRING, VAR_REGEX, VAR_DURATION, VAR_LAMBDA, VAR_LIST, VAR_STAR };
 
-static json_t *var(const json_t *from, int depth);
+static json_t *convert_var(const json_t *from, int depth);
 
-static json_t *var_value(const json_t *from, int64_t type, int depth)
+static json_t *convert_var_value(const json_t *from, int64_t type, int depth)
 {
     json_t *list;
     switch (type) {
-    case VAR_BOOL: return member(from, "BoolValue", json_false());
-    case VAR_INT: return member(from, "IntValue", json_integer(0));
-    case VAR_FLOAT: return member(from, "FloatValue", json_real(0));
-    case VAR_STRING: return text(from, "StringValue");
-    case VAR_REGEX: return text(from, "RegexValue");
-    case VAR_DURATION: return member(from, "DurationValue", json_integer(0));
-    case VAR_LAMBDA: return text(from, "LambdaValue");
+    case VAR_BOOL: return get_field(from, "BoolValue", json_false());
+    case VAR_INT: return get_field(from, "IntValue", json_integer(0));
+    case VAR_FLOAT: return get_field(from, "FloatValue", json_real(0));
+    case VAR_STRING: return get_text(from, "StringValue");
+    case VAR_REGEX: return get_text(from, "RegexValue");
+    case VAR_DURATION: return get_field(from, "DurationValue", json_integer(0));
+    case VAR_LAMBDA: return get_text(from, "LambdaValue");
     case VAR_LIST:
         list = json_array();
         for (size_t i = 0; depth < 8 && i < json_array_size(json_object_get(from, "ListValue")); i++)
-            json_array_append_new(list, var(json_array_get(json_object_get(from, "ListValue"), i), depth + 1));
+            json_array_append_new(list, convert_var(json_array_get(json_object_get(from, "ListValue"), i), depth + 1));
         return list;
     default: return json_null();
     }
 }
 
-static json_t *var(const json_t *from, int depth)
+static json_t *convert_var(const json_t *from, int depth)
 {
     static const char *const types[] = { "unknown", "bool",     "int",    "float", "string",
                                          "regex",   "duration", "lambda", "list",  "star" };
     const int64_t type = kap_json_get_int(from, "Type");
     json_t *to = json_object();
     json_object_set_new(to, "type", json_string(type > 0 && type <= VAR_STAR ? types[type] : types[0]));
-    json_object_set_new(to, "value", var_value(from, type, depth));
-    json_object_set_new(to, "description", text(from, "Description"));
+    json_object_set_new(to, "value", convert_var_value(from, type, depth));
+    json_object_set_new(to, "description", get_text(from, "Description"));
     return to;
 }
 
-static json_t *vars(const json_t *from)
+static json_t *convert_vars(const json_t *from)
 {
     json_t *to = json_object(), *v;
     const char *name;
-    json_object_foreach(json_object_get(from, "Vars"), name, v) json_object_set_new(to, name, var(v, 0));
+    json_object_foreach(json_object_get(from, "Vars"), name, v) json_object_set_new(to, name, convert_var(v, 0));
     return to;
 }
 
-static json_t *dbrps(const json_t *from)
+static json_t *convert_dbrps(const json_t *from)
 {
     json_t *to = json_array();
     const json_t *list = json_object_get(from, "DBRPs");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
-        json_array_append_new(to,
-                              json_pack("{s:o, s:o}", "db", text(one, "Database"), "rp", text(one, "RetentionPolicy")));
+        json_array_append_new(
+            to, json_pack("{s:o, s:o}", "db", get_text(one, "Database"), "rp", get_text(one, "RetentionPolicy")));
     }
     return to;
 }
 
-static enum kap_status definition(struct kap_str record, bool is_task, struct kap_buf *out, struct kap_error *err)
+static enum kap_status convert_definition(struct kap_str record, bool is_task, struct kap_buf *out,
+                                          struct kap_error *err)
 {
     json_t *from;
     KAP_TRY(read_gob(record, &from, err));
     const bool enabled = is_task && kap_json_get_int(from, "Status") == 1;
-    json_t *last = moment(from, "LastEnabled"), *to = json_object();
-    json_object_set_new(to, "id", text(from, "ID"));
-    json_object_set_new(to, "template-id", text(from, "TemplateID"));
+    json_t *last = get_time(from, "LastEnabled"), *to = json_object();
+    json_object_set_new(to, "id", get_text(from, "ID"));
+    json_object_set_new(to, "template-id", get_text(from, "TemplateID"));
     json_object_set_new(to, "type", json_string(kap_json_get_int(from, "Type") == 1 ? "batch" : "stream"));
-    json_object_set_new(to, "dbrps", dbrps(from));
-    json_object_set_new(to, "script", text(from, "TICKscript"));
-    json_object_set_new(to, "vars", vars(from));
+    json_object_set_new(to, "dbrps", convert_dbrps(from));
+    json_object_set_new(to, "script", get_text(from, "TICKscript"));
+    json_object_set_new(to, "vars", convert_vars(from));
     json_object_set_new(to, "status", json_string(enabled ? "enabled" : "disabled"));
-    json_object_set_new(to, "created", moment(from, "Created"));
-    json_object_set_new(to, "modified", moment(from, "Modified"));
+    json_object_set_new(to, "created", get_time(from, "Created"));
+    json_object_set_new(to, "modified", get_time(from, "Modified"));
     json_object_set(to, "last-enabled", last);
     json_object_set_new(to, "run", json_integer(enabled ? json_integer_value(last) : 0));
     json_decref(last);
@@ -136,19 +137,19 @@ static enum kap_status definition(struct kap_str record, bool is_task, struct ka
     return write_json(to, out, err);
 }
 
-enum kap_status kap_old_task(struct kap_str record, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_old_convert_task(struct kap_str record, struct kap_buf *out, struct kap_error *err)
 {
-    return definition(record, true, out, err);
+    return convert_definition(record, true, out, err);
 }
 
-enum kap_status kap_old_template(struct kap_str record, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_old_convert_template(struct kap_str record, struct kap_buf *out, struct kap_error *err)
 {
-    return definition(record, false, out, err);
+    return convert_definition(record, false, out, err);
 }
 
 /* --- users: privileges on paths become permissions --- */
 
-static unsigned permission_of(const char *path)
+static unsigned convert_privilege(const char *path)
 {
     static const struct {
         const char *path;
@@ -165,7 +166,7 @@ static unsigned permission_of(const char *path)
     return strncmp(path, "/api/", 5) == 0 ? KAP_PERMIT_API : KAP_PERMIT_NONE;
 }
 
-enum kap_status kap_old_user(struct kap_str record, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_old_convert_user(struct kap_str record, struct kap_buf *out, struct kap_error *err)
 {
     json_t *from, *v;
     const char *path;
@@ -174,56 +175,56 @@ enum kap_status kap_old_user(struct kap_str record, struct kap_buf *out, struct 
     json_object_foreach(json_object_get(from, "Privileges"), path, v)
     {
         if (json_array_size(v) > 0)
-            permissions |= permission_of(path);
+            permissions |= convert_privilege(path);
     }
-    json_t *to = json_pack("{s:o, s:i, s:o}", "admin", member(from, "Admin", json_false()), "permissions",
-                           (int)permissions, "hash", text(from, "Hash"));
+    json_t *to = json_pack("{s:o, s:i, s:o}", "admin", get_field(from, "Admin", json_false()), "permissions",
+                           (int)permissions, "hash", get_text(from, "Hash"));
     json_decref(from);
     return write_json(to, out, err);
 }
 
 /* --- recordings and replays --- */
 
-static enum kap_run_status run_status(const json_t *from)
+static enum kap_run_status convert_run_status(const json_t *from)
 {
     const int64_t status = kap_json_get_int(from, "Status"); /* failed, running, finished */
     return status == 2 ? KAP_RUN_FINISHED : KAP_RUN_FAILED;
 }
 
-enum kap_status kap_old_recording(struct kap_str record, struct kap_arena *arena, struct kap_recording *ret,
-                                  struct kap_error *err)
+enum kap_status kap_old_convert_recording(struct kap_str record, struct kap_arena *arena, struct kap_recording *ret,
+                                          struct kap_error *err)
 {
     json_t *from;
     KAP_TRY(read_gob(record, &from, err));
-    *ret = (struct kap_recording){ .id = str_of(from, "ID", arena),
-                                   .error = str_of(from, "Error", arena),
+    *ret = (struct kap_recording){ .id = copy_text(from, "ID", arena),
+                                   .error = copy_text(from, "Error", arena),
                                    .type = kap_json_get_int(from, "Type") == 1 ? KAP_TASK_BATCH : KAP_TASK_STREAM,
                                    .size_bytes = kap_json_get_int(from, "Size"),
                                    .date_ns = kap_json_get_int(from, "Date"),
-                                   .status = run_status(from) };
+                                   .status = convert_run_status(from) };
     json_decref(from);
     return KAP_OK;
 }
 
-enum kap_status kap_old_replay(struct kap_str record, struct kap_arena *arena, struct kap_replay *ret,
-                               struct kap_error *err)
+enum kap_status kap_old_convert_replay(struct kap_str record, struct kap_arena *arena, struct kap_replay *ret,
+                                       struct kap_error *err)
 {
     json_t *from;
     KAP_TRY(read_gob(record, &from, err));
     const json_t *stats = json_object_get(from, "ExecutionStats");
-    *ret = (struct kap_replay){ .id = str_of(from, "ID", arena),
-                                .recording = str_of(from, "RecordingID", arena),
-                                .task = str_of(from, "TaskID", arena),
-                                .error = str_of(from, "Error", arena),
+    *ret = (struct kap_replay){ .id = copy_text(from, "ID", arena),
+                                .recording = copy_text(from, "RecordingID", arena),
+                                .task = copy_text(from, "TaskID", arena),
+                                .error = copy_text(from, "Error", arena),
                                 .stats = KAP_STR(""),
                                 .recording_time = json_is_true(json_object_get(from, "RecordingTime")),
                                 .real_clock = kap_json_get_int(from, "Clock") == 1,
                                 .date_ns = kap_json_get_int(from, "Date"),
-                                .status = run_status(from) };
+                                .status = convert_run_status(from) };
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     if (json_object_size(stats) > 0 &&
-        write_json(json_pack("{s:o, s:o}", "task-stats", member(stats, "TaskStats", json_object()), "node-stats",
-                             member(stats, "NodeStats", json_object())),
+        write_json(json_pack("{s:o, s:o}", "task-stats", get_field(stats, "TaskStats", json_object()), "node-stats",
+                             get_field(stats, "NodeStats", json_object())),
                    &json, NULL) == KAP_OK)
         ret->stats = kap_arena_str(arena, kap_buf_str(&json));
     json_decref(from);
@@ -232,7 +233,7 @@ enum kap_status kap_old_replay(struct kap_str record, struct kap_arena *arena, s
 
 /* --- what is stored as JSON --- */
 
-enum kap_status kap_old_value(struct kap_str record, json_t **ret, struct kap_error *err)
+enum kap_status kap_old_unwrap_value(struct kap_str record, json_t **ret, struct kap_error *err)
 {
     json_t *outer = json_loadb(record.p, record.n, 0, NULL);
     *ret = json_incref(json_object_get(outer, "value"));
@@ -243,11 +244,11 @@ enum kap_status kap_old_value(struct kap_str record, json_t **ret, struct kap_er
     return kap_fail(err, KAP_EINVAL, "is damaged: no JSON of a known form");
 }
 
-enum kap_status kap_old_handler(struct kap_str record, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_old_convert_handler(struct kap_str record, struct kap_buf *out, struct kap_error *err)
 {
     json_t *value;
     struct kap_handler_spec spec;
-    KAP_TRY(kap_old_value(record, &value, err));
+    KAP_TRY(kap_old_unwrap_value(record, &value, err));
     enum kap_status st = kap_handler_spec_read(value, NULL, &spec, err);
     if (st == KAP_OK) {
         struct kap_json j;
@@ -261,19 +262,19 @@ enum kap_status kap_old_handler(struct kap_str record, struct kap_buf *out, stru
     return st;
 }
 
-enum kap_status kap_old_override(struct kap_str record, struct kap_buf *out, struct kap_error *err)
+enum kap_status kap_old_convert_override(struct kap_str record, struct kap_buf *out, struct kap_error *err)
 {
     json_t *value;
-    KAP_TRY(kap_old_value(record, &value, err));
+    KAP_TRY(kap_old_unwrap_value(record, &value, err));
     json_t *to = json_object();
     if (json_is_true(json_object_get(value, "create")))
         json_object_set_new(to, "create", json_true());
-    json_object_set_new(to, "options", member(value, "options", json_object()));
+    json_object_set_new(to, "options", get_field(value, "options", json_object()));
     json_decref(value);
     return write_json(to, out, err);
 }
 
-static enum kap_status level_of(const json_t *v, enum kap_level *ret, struct kap_error *err)
+static enum kap_status parse_level(const json_t *v, enum kap_level *ret, struct kap_error *err)
 {
     const int64_t n = json_integer_value(v);
     *ret = (enum kap_level)n;
@@ -293,13 +294,13 @@ static void set_origin(struct kap_event *ev)
     ev->node = kap_strn(last + 1, (size_t)(ev->topic.p + ev->topic.n - last - 1));
 }
 
-enum kap_status kap_old_state(struct kap_str topic, struct kap_str id, const json_t *state, struct kap_event **ret,
-                              struct kap_error *err)
+enum kap_status kap_old_convert_state(struct kap_str topic, struct kap_str id, const json_t *state,
+                                      struct kap_event **ret, struct kap_error *err)
 {
     enum kap_level level;
     int64_t time_ns;
     const char *time = json_string_value(json_object_get(state, "time"));
-    KAP_TRY(level_of(json_object_get(state, "level"), &level, err));
+    KAP_TRY(parse_level(json_object_get(state, "level"), &level, err));
     if (kap_time_parse_rfc3339(kap_str(time ? time : ""), &time_ns, NULL) != KAP_OK)
         return kap_fail(err, KAP_EINVAL, "has no time");
     struct kap_event *ev = kap_event_new();
@@ -310,8 +311,8 @@ enum kap_status kap_old_state(struct kap_str topic, struct kap_str id, const jso
     ev->time_ns = time_ns;
     ev->level = ev->previous = level;
     ev->duration_ns = kap_json_get_int(state, "duration");
-    ev->message = str_of(state, "message", ev->arena);
-    ev->details = str_of(state, "details", ev->arena);
+    ev->message = copy_text(state, "message", ev->arena);
+    ev->details = copy_text(state, "details", ev->arena);
     *ret = ev;
     return KAP_OK;
 }

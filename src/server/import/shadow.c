@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define MARK "shadow.id"
+#define MARKER_FILE "shadow.id"
 
 static bool has_file(const char *dir, const char *name)
 {
@@ -19,9 +19,9 @@ static bool has_file(const char *dir, const char *name)
 }
 
 /* It was the folder of a shadow, and is a normal one from now on. */
-static void unmark(const char *data_dir)
+static void remove_marker(const char *data_dir)
 {
-    KAP_AUTO_FREE char *mark = kap_asprintf("%s/" MARK, data_dir);
+    KAP_AUTO_FREE char *mark = kap_asprintf("%s/" MARKER_FILE, data_dir);
     if (unlink(mark) == 0)
         kap_log(KAP_LOG_WARN, "run", "this server ran in shadow mode until now: from now on it sends notifications",
                 kap_kv_s("data_dir", data_dir));
@@ -29,28 +29,28 @@ static void unmark(const char *data_dir)
 
 enum kap_status kap_shadow_check_folder(const char *data_dir, struct kap_identity *id, struct kap_error *err)
 {
-    kap_uuid mine = "";
+    kap_uuid marked_id = "";
     if (!kap_is_shadow()) {
-        unmark(data_dir);
+        remove_marker(data_dir);
         return KAP_OK;
     }
     kap_log(KAP_LOG_WARN, "run",
             "this server runs in shadow mode: it sends no notifications and writes nothing outside "
             "its data folder");
-    if (kap_identity_read(data_dir, MARK, mine, NULL) == KAP_OK && strcmp(mine, id->server_id) == 0)
+    if (kap_identity_read(data_dir, MARKER_FILE, marked_id, NULL) == KAP_OK && strcmp(marked_id, id->server_id) == 0)
         return KAP_OK;
-    if (!has_file(data_dir, MARK) && has_file(data_dir, "alert.db"))
+    if (!has_file(data_dir, MARKER_FILE) && has_file(data_dir, "alert.db"))
         return kap_fail(err, KAP_ESTATE,
                         "data_dir %s is that of a server that does not run in shadow mode: set another one. If this is "
-                        "a copy, create the file %s/" MARK,
+                        "a copy, create the file %s/" MARKER_FILE,
                         data_dir, data_dir);
     KAP_AUTO_FREE char *key = kap_asprintf("%s/member.key", data_dir);
     if (unlink(key) != 0 && errno != ENOENT)
         return kap_fail(err, KAP_EIO, "cannot remove %s: %s", key, strerror(errno));
-    return kap_identity_renew(data_dir, MARK, id, err);
+    return kap_identity_renew(data_dir, MARKER_FILE, id, err);
 }
 
-struct members {
+struct other_members {
     struct kap_catalog_db *db;
     const struct kap_identity *self;
     size_t n;
@@ -58,9 +58,9 @@ struct members {
     size_t cap;
 };
 
-static void note_member(void *ctx, const struct kap_catalog_row *row)
+static void collect_other_member(void *ctx, const struct kap_catalog_row *row)
 {
-    struct members *m = ctx;
+    struct other_members *m = ctx;
     if (row->kind != KAP_CATALOG_MEMBER || !kap_uuid_valid(row->id) || kap_str_is(row->id, m->self->server_id))
         return;
     KAP_GROW(m->ids, m->cap, m->n + 1);
@@ -69,12 +69,12 @@ static void note_member(void *ctx, const struct kap_catalog_row *row)
 
 enum kap_status kap_shadow_forget_members(const char *data_dir, const struct kap_identity *id, struct kap_error *err)
 {
-    struct members m = { .self = id };
+    struct other_members m = { .self = id };
     uint64_t watermark;
     if (!kap_is_shadow())
         return KAP_OK;
     KAP_TRY(kap_catalog_db_open(data_dir, &m.db, err));
-    enum kap_status st = kap_catalog_db_load(m.db, note_member, &m, &watermark, err);
+    enum kap_status st = kap_catalog_db_load(m.db, collect_other_member, &m, &watermark, err);
     for (size_t i = 0; i < m.n; i++)
         kap_catalog_db_forget(m.db, KAP_CATALOG_MEMBER, kap_str(m.ids[i]));
     if (st == KAP_OK && m.n)

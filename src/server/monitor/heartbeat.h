@@ -14,9 +14,9 @@
 struct kap_heartbeat;
 
 /* *ret stays NULL if no URL is configured, and in shadow mode. */
-enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_shared_calls *once, struct kap_heartbeat **ret,
-                                  struct kap_error *err);
-void kap_heartbeat_free(struct kap_heartbeat *h);                             /* NULL is fine */
-void kap_heartbeat_stats(struct kap_heartbeat *h, struct kap_stat_writer *w); /* the same */
+enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_shared_calls *shared_calls,
+                                  struct kap_heartbeat **ret, struct kap_error *err);
+void kap_heartbeat_free(struct kap_heartbeat *h);                                   /* NULL is fine */
+void kap_heartbeat_write_stats(struct kap_heartbeat *h, struct kap_stat_writer *w); /* the same */
 
 #endif

@@ -11,6 +11,6 @@ struct kap_heartbeat_data;
 struct kap_heartbeat_data *kap_heartbeat_data_new(const struct kap_api *api);
 void kap_heartbeat_data_free(struct kap_heartbeat_data *d);
 /* True: a task has processed data since the previous call. It waits for the workers, so one that hangs ends the heartbeat. */
-bool kap_heartbeat_data_moved(struct kap_heartbeat_data *d);
+bool kap_heartbeat_data_poll(struct kap_heartbeat_data *d);
 
 #endif

@@ -30,7 +30,7 @@ struct alert {
 struct kap_monitor {
     const struct kap_api *api;
     struct kap_map *alerts[KAP_PROBLEM_KINDS]; /* that this member has posted, by subject */
-    struct alert *common[KAP_PROBLEM_KINDS];
+    struct alert *overflow[KAP_PROBLEM_KINDS];
     struct kap_timer timer;
     /* The present round. */
     uint64_t round;
@@ -63,7 +63,7 @@ static json_t *make_labels(const struct kap_monitor *m, const struct kap_listed_
     return labels;
 }
 
-static json_t *make_common_labels(enum kap_problem_kind kind)
+static json_t *make_overflow_labels(enum kap_problem_kind kind)
 {
     if (kind == KAP_PROBLEM_TASK_FAILS)
         return begin_labels("MoreTasksFail", &kap_problem_types[kind]);
@@ -103,7 +103,7 @@ static void post_alert(const struct kap_monitor *m, const struct alert *a, int64
 }
 
 /* The leader compares the end with its own clock, which may be ahead. */
-static void keep_alert(const struct kap_monitor *m, enum kap_problem_kind kind, struct alert *a, const char *text)
+static void refresh_alert(const struct kap_monitor *m, enum kap_problem_kind kind, struct alert *a, const char *text)
 {
     const int delay_s = kap_problem_types[kind].alert_s;
     const int lasts_s = delay_s > LASTS_S && delay_s <= LASTS_MAX_S ? delay_s : LASTS_S;
@@ -132,7 +132,7 @@ static void end_alert(const struct kap_monitor *m, struct alert *a)
 
 /* An alert that is open is continued without the delay of its kind. Otherwise it would expire after a restart, and begin
  * again. NULL: the problem has no alert of its own. */
-static struct alert *find_alert(const struct kap_monitor *m, const struct kap_listed_problem *p)
+static struct alert *find_or_create_alert(const struct kap_monitor *m, const struct kap_listed_problem *p)
 {
     struct alert *a = kap_map_get(m->alerts[p->kind], p->subject);
     if (a || kap_map_len(m->alerts[p->kind]) >= ALERTS_MAX)
@@ -155,9 +155,9 @@ static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struc
         const struct kap_listed_problem *p = &list.v[i];
         if (p->kind != kind)
             continue;
-        struct alert *a = find_alert(m, p);
+        struct alert *a = find_or_create_alert(m, p);
         if (a)
-            keep_alert(m, kind, a, p->text.p);
+            refresh_alert(m, kind, a, p->text.p);
         else if (p->has_alert && more++ < NAMED_MAX)
             kap_buf_addf(&names, "%s %s", names.n ? "," : "", p->subject.p);
     }
@@ -165,9 +165,9 @@ static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struc
         return;
     KAP_AUTO_FREE char *text = kap_asprintf("%zu more of %s:%s%s", more, kap_problem_types[kind].name, names.p,
                                             more > NAMED_MAX ? ", .." : "");
-    if (!m->common[kind])
-        m->common[kind] = new_alert(make_common_labels(kind), m->now_ns);
-    keep_alert(m, kind, m->common[kind], text);
+    if (!m->overflow[kind])
+        m->overflow[kind] = new_alert(make_overflow_labels(kind), m->now_ns);
+    refresh_alert(m, kind, m->overflow[kind], text);
 }
 
 static void end_old_alerts(struct kap_monitor *m, enum kap_problem_kind kind)
@@ -177,8 +177,8 @@ static void end_old_alerts(struct kap_monitor *m, enum kap_problem_kind kind)
     for (size_t i = 0; kap_map_next(m->alerts[kind], &i, &subject, &a);)
         if (((const struct alert *)a)->round != m->round)
             end_alert(m, kap_map_del(m->alerts[kind], subject));
-    if (m->common[kind] && m->common[kind]->round != m->round)
-        end_alert(m, KAP_STEAL(m->common[kind]));
+    if (m->overflow[kind] && m->overflow[kind]->round != m->round)
+        end_alert(m, KAP_STEAL(m->overflow[kind]));
 }
 
 void kap_monitor_update_alerts(struct kap_monitor *m)
@@ -229,7 +229,7 @@ void kap_monitor_free(struct kap_monitor *m)
         for (size_t i = 0; kap_map_next(m->alerts[kind], &i, NULL, &a);)
             free_alert(a);
         kap_map_free(m->alerts[kind]);
-        free_alert(m->common[kind]);
+        free_alert(m->overflow[kind]);
     }
     kap_free(m);
 }

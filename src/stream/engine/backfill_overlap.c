@@ -5,62 +5,62 @@
 #include "stream/engine/input_buffer.h"
 #include "stream/runtime/point_set.h"
 
-#define ARRIVE_NS INT64_C(15000000000)
+#define OVERLAP_NS INT64_C(15000000000)
 
-void kap_already_read_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *read)
+void kap_backfill_overlap_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *backfilled)
 {
-    t->read = kap_point_set_ref(read);
-    t->next_read = w->reads;
-    w->reads = t;
-    w->reads_until_ns = kap_clock_wall(w->engine->clock) + ARRIVE_NS;
+    t->backfilled = kap_point_set_ref(backfilled);
+    t->next_backfilled = w->backfilled_tasks;
+    w->backfilled_tasks = t;
+    w->backfilled_until_ns = kap_clock_wall(w->engine->clock) + OVERLAP_NS;
 }
 
-void kap_already_read_end(struct kap_worker *w, struct kap_task *t)
+void kap_backfill_overlap_end(struct kap_worker *w, struct kap_task *t)
 {
-    struct kap_task **at = &w->reads;
-    if (!t->read)
+    struct kap_task **at = &w->backfilled_tasks;
+    if (!t->backfilled)
         return;
     while (*at != t)
-        at = &(*at)->next_read;
-    *at = t->next_read;
-    kap_point_set_unref(t->read);
-    t->read = NULL;
+        at = &(*at)->next_backfilled;
+    *at = t->next_backfilled;
+    kap_point_set_unref(t->backfilled);
+    t->backfilled = NULL;
 }
 
-void kap_already_read_expire(struct kap_worker *w, int64_t now_ns)
+void kap_backfill_overlap_expire(struct kap_worker *w, int64_t now_ns)
 {
-    while (w->reads && now_ns > w->reads_until_ns)
-        kap_already_read_end(w, w->reads);
+    while (w->backfilled_tasks && now_ns > w->backfilled_until_ns)
+        kap_backfill_overlap_end(w, w->backfilled_tasks);
 }
 
-bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, size_t i)
+bool kap_backfill_overlap_has(const struct kap_worker *w, const struct kap_branch *b, size_t i)
 {
-    struct kap_line_room room;
+    struct kap_line_field_buf room;
     struct kap_point p;
-    if (b->dead || !b->task->read)
+    if (b->is_dead || !b->task->backfilled)
         return false;
     kap_line_batch_point(w->batch, i, &room, &p);
-    return kap_point_set_has(b->task->read, kap_point_key(&p));
+    return kap_point_set_has(b->task->backfilled, kap_point_key(&p));
 }
 
-struct taking {
+struct lookup {
     struct kap_str id;
-    struct kap_point_set *read;
+    struct kap_point_set *backfilled;
 };
 
-static void take_read(struct kap_worker *w, void *ctx)
+static void ref_backfilled(struct kap_worker *w, void *ctx)
 {
-    struct taking *taking = ctx;
-    const struct kap_task *t = kap_worker_task(w, taking->id, 0);
-    if (t && t->read)
-        taking->read = kap_point_set_ref(t->read);
+    struct lookup *lookup = ctx;
+    const struct kap_task *t = kap_worker_find_task(w, lookup->id, 0);
+    if (t && t->backfilled)
+        lookup->backfilled = kap_point_set_ref(t->backfilled);
 }
 
-struct kap_point_set *kap_engine_take_read(struct kap_engine *e, struct kap_str id)
+struct kap_point_set *kap_engine_get_backfilled(struct kap_engine *e, struct kap_str id)
 {
-    struct kap_worker *w = kap_task_worker(e, id);
-    struct taking taking = { id, NULL };
-    if (w && kap_clock_wall(e->clock) <= w->reads_until_ns) /* the call waits behind all input of the worker */
-        kap_worker_call(w, take_read, &taking);
-    return taking.read;
+    struct kap_worker *w = kap_task_find_worker(e, id);
+    struct lookup lookup = { id, NULL };
+    if (w && kap_clock_wall(e->clock) <= w->backfilled_until_ns) /* the call waits behind all input of the worker */
+        kap_worker_call(w, ref_backfilled, &lookup);
+    return lookup.backfilled;
 }

@@ -14,12 +14,12 @@
 #include "stream/runtime/silent_groups.h"
 
 #define REPORT_NS (5 * KAP_S)
-#define REPORT_NS_A_GROUP (KAP_MS / 10) /* A report compares all groups. */
+#define REPORT_NS_PER_GROUP (KAP_MS / 10) /* A report compares all groups. */
 enum {
     SHORT_PERCENT = 70, /* of the process's memory; the rest is for windows that fill, checkpoints and requests */
     EXHAUSTED_PERCENT = 85,
-    GROUPS_A_MEASUREMENT = 256, /* of the resident size */
-    SPARE_GROUPS = 100,         /* and a hundredth of those it has: ordinary new hosts are watched during a shortage */
+    GROUPS_PER_MEMORY_CHECK = 256, /* of the resident size */
+    SPARE_GROUPS = 100, /* and a hundredth of those it has: ordinary new hosts are watched during a shortage */
 };
 enum pressure { NONE, SHORT, EXHAUSTED };
 
@@ -54,10 +54,10 @@ static enum pressure find_shared_pressure(struct kap_task *t)
     const enum pressure pressure = get_process_pressure(t->worker->engine);
     const size_t groups = kap_groups_count(t->instance->groups);
     if (pressure == NONE)
-        t->budget.most_groups = 0;
-    else if (!t->budget.most_groups)
-        t->budget.most_groups = groups + groups / 100 + SPARE_GROUPS;
-    return groups > t->budget.most_groups ? pressure : NONE;
+        t->budget.max_groups = 0;
+    else if (!t->budget.max_groups)
+        t->budget.max_groups = groups + groups / 100 + SPARE_GROUPS;
+    return groups > t->budget.max_groups ? pressure : NONE;
 }
 
 /* A majority vote of the refusals, so that an ordinary new host is not blamed for another tag's burst. */
@@ -80,7 +80,7 @@ static void report_refusal(struct kap_task *t, const struct kap_group *g, const 
     if (!is_due)
         return;
     const size_t groups = kap_groups_count(t->instance->groups) - 1;
-    b->report_at_ns = mono_ns + KAP_MIN(REPORT_NS + (int64_t)groups * REPORT_NS_A_GROUP, KAP_MINUTE);
+    b->report_at_ns = mono_ns + KAP_MIN(REPORT_NS + (int64_t)groups * REPORT_NS_PER_GROUP, KAP_MINUTE);
     kap_problem_raise(KAP_PROBLEM_GROUPS_REFUSED, t->id,
                       "task %.*s watches its %zu groups and refuses new ones, as %s: %s%s has new values",
                       KAP_STR_ARG(t->id), groups, cause, b->tag ? "the tag " : "the measurement",
@@ -93,7 +93,7 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
     struct kap_engine *e = t->worker->engine;
     if (g->dims->n == 0 && !g->dims->by_name)
         return true;
-    if (t->worker->new_groups++ % GROUPS_A_MEASUREMENT == 0)
+    if (t->worker->new_groups++ % GROUPS_PER_MEMORY_CHECK == 0)
         kap_budget_measure_process(e);
     KAP_AUTO_BUF struct kap_buf run = { 0 }; /* A task that is defined anew does not inherit the notice. */
     kap_buf_add(&run, t->id);
@@ -117,13 +117,13 @@ static int64_t find_longest_period(const struct kap_graph *g)
     int64_t longest_ns = 0;
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_node_run *run = g->nodes[i]->type->run;
-        struct kap_node_lookback reach = { 0 };
+        struct kap_node_lookback lookback = { 0 };
         if (!run->interval_ns)
             continue;
-        if (run->reach)
-            run->reach(g->nodes[i], &reach);
+        if (run->lookback)
+            run->lookback(g->nodes[i], &lookback);
         const int64_t interval_ns = run->interval_ns(g->nodes[i]);
-        longest_ns = KAP_MAX(longest_ns, KAP_MAX(reach.ns, interval_ns));
+        longest_ns = KAP_MAX(longest_ns, KAP_MAX(lookback.ns, interval_ns));
     }
     return longest_ns;
 }
@@ -134,7 +134,7 @@ void kap_budget_sweep_groups(struct kap_task *t)
     struct kap_task_budget *b = &t->budget;
     const int64_t mono_ns = kap_clock_mono(t->worker->engine->clock);
     if (get_process_pressure(t->worker->engine) == NONE)
-        b->most_groups = 0;
+        b->max_groups = 0;
     if (!b->sweeps_left || mono_ns < b->sweep_at_ns)
         return;
     b->sweep_at_ns = mono_ns + find_longest_period(t->instance->graph) / KAP_SWEEP_STEPS;

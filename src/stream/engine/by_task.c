@@ -11,9 +11,9 @@
 enum { NONE = UINT32_MAX };
 
 /* The latest points join those that wait. */
-static void put_aside(struct kap_by_task *q)
+static void move_latest_to_list(struct kap_by_task *q)
 {
-    struct kap_task *t = q->now;
+    struct kap_task *t = q->current_task;
     for (uint32_t i = 0; i < q->nlatest; i++) {
         uint32_t at = q->free;
         if (at != NONE) {
@@ -30,16 +30,16 @@ static void put_aside(struct kap_by_task *q)
         t->last_point = at;
     }
     q->nlatest = 0;
-    q->now = NULL;
+    q->current_task = NULL;
 }
 
-static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
+static void process_points(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
 {
-    if (t->instance && !kap_shard_has_failed(t->instance)) /* it leaves when all is worked off */
+    if (t->instance && !kap_instance_has_failed(t->instance)) /* it leaves when all is worked off */
         kap_instance_rows(t->instance, w->batch, v, n);
 }
 
-static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
+static void process_listed_points(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_by_task *q = &w->by_task;
     struct kap_rows_entry v[KAP_ROWS_MAX];
@@ -49,12 +49,12 @@ static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
     q->v[t->last_point].next = q->free;
     q->free = t->first_point;
     t->npoints = 0;
-    work_off(w, t, v, n);
+    process_points(w, t, v, n);
 }
 
 /* With hundreds of tasks, little of each is still in the processor's caches. So the next task is fetched while the present
  * one works. */
-static inline void fetch_task(const struct kap_task *t)
+static inline void prefetch_task(const struct kap_task *t)
 {
     __builtin_prefetch(t->instance);
     __builtin_prefetch(&t->instance->trace);
@@ -65,19 +65,19 @@ static inline void fetch_task(const struct kap_task *t)
     __builtin_prefetch(&t->next_by_task->next_by_task);
 }
 
-void kap_by_task_run(struct kap_worker *w)
+void kap_by_task_run_all(struct kap_worker *w)
 {
     struct kap_by_task *q = &w->by_task;
     struct kap_task *failed = NULL;
-    put_aside(q);
+    move_latest_to_list(q);
     for (struct kap_task *t = q->tasks, *next; t; t = next) {
         next = t->next_by_task;
         if (next && next->instance)
-            fetch_task(next);
+            prefetch_task(next);
         t->has_points = false;
         if (t->npoints)
-            work_off_waiting(w, t);
-        if (t->instance && kap_shard_has_failed(t->instance)) {
+            process_listed_points(w, t);
+        if (t->instance && kap_instance_has_failed(t->instance)) {
             t->next_by_task = failed;
             failed = t;
         }
@@ -89,15 +89,15 @@ void kap_by_task_run(struct kap_worker *w)
     while (failed) { /* routes are made anew then, and what waited knew the old ones */
         struct kap_task *t = failed;
         failed = failed->next_by_task;
-        kap_worker_task_failed(w, t);
+        kap_worker_end_failed_task(w, t);
     }
 }
 
-static void change_task(struct kap_by_task *q, struct kap_task *t)
+static void switch_task(struct kap_by_task *q, struct kap_task *t)
 {
-    put_aside(q);
-    q->now = t;
-    q->most = KAP_ROWS_MAX - t->npoints;
+    move_latest_to_list(q);
+    q->current_task = t;
+    q->latest_limit = KAP_ROWS_MAX - t->npoints;
     if (t->has_points)
         return;
     t->has_points = true;
@@ -106,39 +106,39 @@ static void change_task(struct kap_by_task *q, struct kap_task *t)
     q->last = &t->next_by_task;
 }
 
-void kap_by_task_full(struct kap_worker *w)
+void kap_by_task_run_current(struct kap_worker *w)
 {
     struct kap_by_task *q = &w->by_task;
-    struct kap_task *t = q->now;
+    struct kap_task *t = q->current_task;
     if (t->npoints) {
-        put_aside(q);
-        work_off_waiting(w, t);
+        move_latest_to_list(q);
+        process_listed_points(w, t);
     } else {
-        work_off(w, t, q->latest, q->nlatest);
+        process_points(w, t, q->latest, q->nlatest);
         q->nlatest = 0;
     }
-    if (kap_shard_has_failed(t->instance))
-        kap_by_task_run(w);
+    if (kap_instance_has_failed(t->instance))
+        kap_by_task_run_all(w);
 }
 
 /* Another processor has parsed the point, and its task reads it later. */
-static inline void fetch_point(const struct kap_line_batch *b, const struct kap_line_point *p)
+static inline void prefetch_point(const struct kap_line_batch *b, const struct kap_line_point *p)
 {
     __builtin_prefetch(p->series);
     if (b->cells)
-        __builtin_prefetch(b->cells + p->first);
+        __builtin_prefetch(b->cells + p->first_cell);
 }
 
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point)
 {
     struct kap_by_task *q = &w->by_task;
-    if (to->branch->task != q->now)
-        change_task(q, to->branch->task);
-    fetch_point(w->batch, &w->batch->points[point]);
+    if (to->branch->task != q->current_task)
+        switch_task(q, to->branch->task);
+    prefetch_point(w->batch, &w->batch->points[point]);
     __builtin_prefetch(to->group);
-    kap_entry_set(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
-    if (q->nlatest == q->most)
-        kap_by_task_full(w);
+    kap_by_task_set_entry(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
+    if (q->nlatest == q->latest_limit)
+        kap_by_task_run_current(w);
 }
 
 void kap_by_task_init(struct kap_by_task *q)

@@ -19,14 +19,14 @@
 
 enum { CHUNK_ENTRIES = 256, CHUNK_POINTS = 8192, CHUNK_BYTES = 4 << 20, REUSED_BATCH_BYTES = 64 << 10 };
 
-struct place { /* of a point */
+struct point_position { /* of a point */
     int64_t position_ns;
     uint64_t index; /* among the points that are read at this position */
 };
 
 struct series_order {
-    int64_t time_ns;           /* of the latest point */
-    struct place stepped_back; /* the last point that is dated before the previous one; zeros: there is none */
+    int64_t time_ns;                    /* of the latest point */
+    struct point_position stepped_back; /* the last point that is dated before the previous one; zeros: there is none */
 };
 
 struct chunk {
@@ -43,7 +43,7 @@ struct kap_feeder { /* the share of one worker in a pass */
     struct kap_worker *worker;
     struct kap_lagging_task *tasks;
     struct kap_index *index; /* of their keys */
-    struct place place;
+    struct point_position current;
     uint64_t points; /* that it has looked at */
     struct kap_feeder *next_following;
     struct kap_input **retained;
@@ -60,14 +60,14 @@ struct pass {
     size_t nseries;
     struct chunk chunks[2];
     const struct chunk *fed; /* the one that the workers have */
-    sem_t stepped;
-    unsigned nstepping;
+    sem_t step_done;
+    unsigned nsteps_running;
     struct kap_feeder feeders[KAP_WORKERS_MAX];
 };
 
-static void advance_place(struct place *p, int64_t position_ns)
+static void advance_position(struct point_position *p, int64_t position_ns)
 {
-    *p = (struct place){ position_ns, p->position_ns == position_ns ? p->index + 1 : 0 };
+    *p = (struct point_position){ position_ns, p->position_ns == position_ns ? p->index + 1 : 0 };
 }
 
 /* ---- on the workers ---- */
@@ -80,11 +80,11 @@ static void add_tasks(struct kap_feeder *f)
         b->keys = KAP_ARRAY(struct kap_branch, t->nbranches + 1);
         for (size_t i = 0; i < t->nbranches; i++) {
             b->keys[i] = *t->branches[i];
-            if (t->is_counted)
+            if (t->has_root_stats)
                 b->keys[i].key.tag = NULL;
             kap_index_add(f->index, &b->keys[i]);
         }
-        t->behind = b;
+        t->lagging = b;
         if (t->instance)
             kap_lagging_task_begin(b);
     }
@@ -94,9 +94,9 @@ static bool is_overtaken(const struct kap_feeder *f, uint32_t series_id)
 {
     if (series_id >= f->pass->nseries)
         return false;
-    const struct place back = f->pass->series[series_id].stepped_back;
-    return f->place.position_ns == back.position_ns ? f->place.index < back.index
-                                                    : f->place.position_ns < back.position_ns;
+    const struct point_position back = f->pass->series[series_id].stepped_back;
+    return f->current.position_ns == back.position_ns ? f->current.index < back.index
+                                                      : f->current.position_ns < back.position_ns;
 }
 
 static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
@@ -104,10 +104,10 @@ static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
     for (size_t i = 0; i < entry->points.n; i++) {
         const struct kap_line_point *p = &entry->points.points[i];
         struct kap_branch **keys;
-        advance_place(&f->place, entry->at.position_ns);
+        advance_position(&f->current, entry->at.position_ns);
         f->points++;
         for (size_t k = 0, n = kap_index_candidates(f->index, p->series, &keys); k < n; k++) {
-            struct kap_lagging_task *b = keys[k]->task->behind;
+            struct kap_lagging_task *b = keys[k]->task->lagging;
             if (b->last_point != f->points)
                 kap_lagging_task_feed_point(b, entry, i, is_overtaken(f, p->series_id));
             b->last_point = f->points;
@@ -163,7 +163,7 @@ static void feed_retained(struct kap_feeder *f)
         kap_input_unref(in);
     }
     kap_free((void *)f->retained);
-    kap_input_wake(w->engine, w);
+    kap_input_wake_writers(w->engine, w);
 }
 
 static void admit_tasks(struct kap_feeder *f)
@@ -174,16 +174,16 @@ static void admit_tasks(struct kap_feeder *f)
     for (struct kap_lagging_task *b = f->tasks; b; b = b->next) {
         struct kap_task *t = b->task;
         kap_lagging_task_fire_timers(b, b->sink.done ? 0 : w->at.clock_ns);
-        t->behind = NULL;
+        t->lagging = NULL;
         if (b->sink.done)
             kap_worker_remove_task(w, t);
         if (b->sink.done || !t->instance)
             continue;
-        t->instance->overlaps = false;
+        t->instance->overlaps_replicas = false;
         t->started_ns = f->pass->position_ns;
         kap_worker_admit_task(w, t);
-        if (b->held.read)
-            kap_already_read_begin(w, t, b->held.read);
+        if (b->buffered.backfilled)
+            kap_backfill_overlap_begin(w, t, b->buffered.backfilled);
     }
 }
 
@@ -191,31 +191,31 @@ static void run_step(struct kap_worker *w, struct kap_msg *m)
 {
     struct kap_feeder *f = (struct kap_feeder *)(void *)m;
     f->step(f);
-    sem_post(&f->pass->stepped);
+    sem_post(&f->pass->step_done);
 }
 
 /* ---- a pass ---- */
 
 static void await_step(struct pass *p)
 {
-    for (; p->nstepping > 0; p->nstepping--)
-        kap_sem_wait(&p->stepped);
+    for (; p->nsteps_running > 0; p->nsteps_running--)
+        kap_sem_wait(&p->step_done);
 }
 
 static void send_step(struct pass *p, void (*step)(struct kap_feeder *f))
 {
-    assert(p->nstepping == 0);
+    assert(p->nsteps_running == 0);
     for (struct kap_feeder *f = p->feeders; f < p->feeders + p->engine->nworkers; f++) {
         if (!f->tasks)
             continue;
         f->msg.run = run_step;
         f->step = step;
-        p->nstepping++;
+        p->nsteps_running++;
         kap_worker_send(f->worker, &f->msg);
     }
 }
 
-static void note_order(struct pass *p, const struct kap_line_point *point, struct place place)
+static void note_order(struct pass *p, const struct kap_line_point *point, struct point_position position)
 {
     size_t known = p->nseries;
     KAP_GROW(p->series, p->nseries, (size_t)point->series_id + 1);
@@ -223,7 +223,7 @@ static void note_order(struct pass *p, const struct kap_line_point *point, struc
         p->series[known] = (struct series_order){ .time_ns = INT64_MIN };
     struct series_order *s = &p->series[point->series_id];
     if (point->time_ns < s->time_ns)
-        s->stepped_back = place;
+        s->stepped_back = position;
     s->time_ns = point->time_ns;
 }
 
@@ -232,11 +232,11 @@ static void find_steps_back(struct pass *p)
 {
     struct kap_past_input *in = kap_past_input_open(p->engine, p->measurements, p->position_ns);
     struct kap_past_entry entry = { 0 };
-    struct place place = { 0 };
+    struct point_position position = { 0 };
     while (kap_past_input_read(in, p->replay_until_ns, &entry)) {
         for (size_t i = 0; i < entry.points.n; i++) {
-            advance_place(&place, entry.at.position_ns);
-            note_order(p, &entry.points.points[i], place);
+            advance_position(&position, entry.at.position_ns);
+            note_order(p, &entry.points.points[i], position);
         }
     }
     kap_line_batch_done(&entry.points);
@@ -266,11 +266,11 @@ static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
     return has_more;
 }
 
-static bool has_held_input(const struct pass *p)
+static bool has_buffered_input(const struct pass *p)
 {
     for (unsigned i = 0; i < p->engine->nworkers; i++)
         for (const struct kap_lagging_task *b = p->feeders[i].tasks; b; b = b->next)
-            if (kap_input_buffer_has_input(b->held.hold))
+            if (kap_input_buffer_has_input(b->buffered.buffer))
                 return true;
     return false;
 }
@@ -279,7 +279,7 @@ static bool has_held_input(const struct pass *p)
 static uint64_t feed_until(struct pass *p, int64_t until_ns)
 {
     const uint64_t before = p->points;
-    if (!p->input && has_held_input(p))
+    if (!p->input && has_buffered_input(p))
         p->input = kap_past_input_open(p->engine, p->measurements, p->position_ns);
     for (bool has_more = p->input != NULL; has_more;) {
         struct chunk *c = &p->chunks[p->fed == p->chunks];
@@ -323,7 +323,7 @@ static void add_to_pass(struct pass *p, struct kap_lagging_task *b)
     f->worker = b->task->worker;
     b->next = f->tasks;
     f->tasks = b;
-    kap_measurements_add(p->measurements, b->held.hold, 1);
+    kap_measurements_add(p->measurements, b->buffered.buffer, 1);
     p->position_ns = KAP_MIN(p->position_ns, b->live_after_ns);
     if (b->replay_after_ns >= b->replay_until_ns)
         return;
@@ -334,14 +334,14 @@ static void add_to_pass(struct pass *p, struct kap_lagging_task *b)
 /* Other threads may stop and free the task afterwards. */
 static void release_task(struct kap_engine *e, struct kap_lagging_task *b)
 {
-    kap_input_buffer_free(b->held.hold);
-    kap_recovery_unref(b->held.recovery);
-    kap_point_set_unref(b->held.read);
+    kap_input_buffer_free(b->buffered.buffer);
+    kap_recovery_unref(b->buffered.recovery);
+    kap_point_set_unref(b->buffered.backfilled);
     if (b->sink.done) {
-        kap_task_end_recovery(b->task, &b->sink, KAP_MAX(b->held.position_ns, b->replay_until_ns));
+        kap_task_end_recovery(b->task, &b->sink, KAP_MAX(b->buffered.position_ns, b->replay_until_ns));
     } else {
         kap_lock(&e->tasks_lock);
-        b->task->is_behind = false;
+        b->task->is_lagging = false;
         pthread_cond_broadcast(&e->tasks_changed);
         kap_unlock(&e->tasks_lock);
     }
@@ -355,7 +355,7 @@ static void run_pass(struct kap_engine *e, struct kap_lagging_task *tasks)
     p->engine = e;
     p->measurements = kap_map_new();
     p->position_ns = INT64_MAX;
-    sem_init(&p->stepped, 0, 0);
+    sem_init(&p->step_done, 0, 0);
     for (struct kap_lagging_task *b = tasks, *next; b; b = next) {
         next = b->next;
         add_to_pass(p, b);
@@ -373,7 +373,7 @@ static void run_pass(struct kap_engine *e, struct kap_lagging_task *tasks)
     }
     kap_free(p->series);
     kap_map_free(p->measurements);
-    sem_destroy(&p->stepped);
+    sem_destroy(&p->step_done);
 }
 
 /* ---- the queues ---- */
@@ -397,20 +397,22 @@ static void run_passes(void *queue)
 static enum kap_catch_up_kind choose_queue(const struct kap_lagging_task *b)
 {
     if (b->replay_after_ns >= b->replay_until_ns)
-        return KAP_CATCH_UP_HELD;
-    return b->replay_after_ns >= kap_recovery_span(b->held.recovery)->recent_ns ? KAP_CATCH_UP_RECENT
-                                                                                : KAP_CATCH_UP_LONG;
+        return KAP_CATCH_UP_BUFFERED;
+    return b->replay_after_ns >= kap_recovery_span(b->buffered.recovery)->recent_ns ? KAP_CATCH_UP_RECENT
+                                                                                    : KAP_CATCH_UP_LONG;
 }
 
-void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *held, const struct kap_recovery_sink *sink)
+void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *buffered,
+                        const struct kap_recovery_sink *sink)
 {
     struct kap_engine *e = t->worker->engine;
     struct kap_lagging_task *b = KAP_NEW(struct kap_lagging_task);
-    *b = (struct kap_lagging_task){ .task = t, .held = *held, .started_ns = kap_engine_now(e) };
-    b->held.hold = kap_input_buffer_for_task(e, t, held->hold ? held->hold->position_ns : KAP_INPUT_BUFFER_NOW);
-    b->held.recovery = kap_recovery_ref(held->recovery);
-    b->held.read = held->read ? kap_point_set_ref(held->read) : NULL;
-    b->live_after_ns = sink ? INT64_MAX : KAP_MAX(b->held.hold->position_ns, held->after_ns);
+    *b = (struct kap_lagging_task){ .task = t, .buffered = *buffered, .started_ns = kap_engine_now(e) };
+    b->buffered.buffer = kap_input_buffer_for_task(
+        e, t, buffered->buffer ? buffered->buffer->position_ns : KAP_INPUT_BUFFER_NOW);
+    b->buffered.recovery = kap_recovery_ref(buffered->recovery);
+    b->buffered.backfilled = buffered->backfilled ? kap_point_set_ref(buffered->backfilled) : NULL;
+    b->live_after_ns = sink ? INT64_MAX : KAP_MAX(b->buffered.buffer->position_ns, buffered->after_ns);
     if (sink)
         b->sink = *sink;
     kap_lagging_task_plan_replay(b);
@@ -423,10 +425,10 @@ void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *hel
     q->waiting = b;
     if (!sink) {
         t->state = KAP_TASK_RUNNING;
-        t->opening = false;
+        t->is_opening = false;
     }
-    t->is_behind = true;
-    t->is_reloaded = kap_input_buffer_is_of_reload(held->hold);
+    t->is_lagging = true;
+    t->is_reloaded = kap_input_buffer_is_of_reload(buffered->buffer);
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
     if (is_idle && !kap_run_in_background("catch-up", run_passes, q))
@@ -434,24 +436,24 @@ void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *hel
 }
 
 /* Under the lock of the tasks. `id` NULL: any task. */
-static bool is_behind(const struct kap_engine *e, const struct kap_str *id)
+static bool has_lagging_task(const struct kap_engine *e, const struct kap_str *id)
 {
     const struct kap_task *t = id ? kap_map_get(e->tasks, *id) : NULL;
     for (size_t i = 0; !id && i < KAP_COUNT(e->catch_up); i++)
         if (e->catch_up[i].engine)
             return true;
-    return t && t->is_behind;
+    return t && t->is_lagging;
 }
 
 static bool await_caught_up(struct kap_engine *e, const struct kap_str *id, int64_t limit_ns)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     kap_lock(&e->tasks_lock);
-    for (int64_t left_ns = limit_ns; left_ns > 0 && is_behind(e, id);) {
+    for (int64_t left_ns = limit_ns; left_ns > 0 && has_lagging_task(e, id);) {
         (void)kap_cond_wait_for(&e->tasks_changed, &e->tasks_lock, KAP_MIN(left_ns, KAP_HOUR));
         left_ns = limit_ns - (kap_clock_mono(&kap_clock_system) - began_ns);
     }
-    const bool has_caught_up = !is_behind(e, id);
+    const bool has_caught_up = !has_lagging_task(e, id);
     kap_unlock(&e->tasks_lock);
     return has_caught_up;
 }
@@ -471,9 +473,9 @@ bool kap_engine_is_restoring(struct kap_engine *e)
     bool is_restoring = false;
     void *task;
     kap_lock(&e->tasks_lock);
-    for (size_t i = 0; is_behind(e, NULL) && !is_restoring && kap_map_next(e->tasks, &i, NULL, &task);) {
+    for (size_t i = 0; has_lagging_task(e, NULL) && !is_restoring && kap_map_next(e->tasks, &i, NULL, &task);) {
         const struct kap_task *t = task;
-        is_restoring = t->is_behind && !t->is_reloaded;
+        is_restoring = t->is_lagging && !t->is_reloaded;
     }
     kap_unlock(&e->tasks_lock);
     return is_restoring;

@@ -16,7 +16,7 @@ struct kap_input_buffer { /* changes under the engine's order lock */
     struct kap_engine *engine;
     struct kap_input_buffer *next, **link;
     int64_t position_ns;
-    bool is_of_reload, brakes;
+    bool is_of_reload, has_backpressure;
     const struct kap_worker *running_on; /* of a reload, until its task has stopped */
     int64_t began_ns; /* of a reload: the time of the last entry that the replaced task has had; 0: it had none */
     struct kap_measurement *measurements;
@@ -40,8 +40,9 @@ struct kap_input_buffer *kap_input_buffer_for_task(struct kap_engine *e, const s
 bool kap_input_buffer_has_input(const struct kap_input_buffer *h);
 void kap_input_buffer_begin(struct kap_input_buffer *h,
                             const struct kap_worker *w); /* on the worker, when the task has left it */
-int64_t kap_buffered_input_complete_after(const struct kap_task *t,
-                                          const struct kap_buffered_input *held); /* see kap_node_gets_input_since() */
+int64_t
+kap_buffered_input_complete_after(const struct kap_task *t,
+                                  const struct kap_buffered_input *buffered); /* see kap_node_gets_input_since() */
 /* Under the order lock, for each entry of a database that has holds. `is_in_log`: see kap_engine_log.add. */
 void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log);
 /* Copies the first kept entry between two positions. The caller frees ret->points. False: there is none. */
@@ -66,7 +67,7 @@ void kap_past_input_each_point(const struct kap_input_buffer *h, int64_t after_n
 struct kap_lagging_task { /* a task that catches up; only its worker changes it while a pass feeds it */
     struct kap_lagging_task *next;
     struct kap_task *task;
-    struct kap_buffered_input held; /* with a hold and references of its own */
+    struct kap_buffered_input buffered; /* with a hold and references of its own */
     /* It replays the entries after the first position up to the second, and gets those after the third as live ones. */
     int64_t replay_after_ns, replay_until_ns, live_after_ns;
     int64_t started_ns; /* by the engine's clock */
@@ -77,7 +78,7 @@ struct kap_lagging_task { /* a task that catches up; only its worker changes it 
 };
 
 /* The recovery has all input of the task after this time, up to its held points. 0: that is not known for any time. */
-int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *held);
+int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered);
 void kap_lagging_task_plan_replay(struct kap_lagging_task *b);
 /* The rest runs on the worker of the task. */
 void kap_lagging_task_begin(struct kap_lagging_task *b);
@@ -91,7 +92,7 @@ void kap_lagging_task_fire_timers(struct kap_lagging_task *b,
 /* ---- catch_up.c ---- */
 
 /* `t` is open, and its worker is chosen. `sink`: see kap_engine_recover(); NULL: the task runs on. */
-void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *held,
+void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *buffered,
                         const struct kap_recovery_sink *sink);
 void kap_catch_up_retain_input(struct kap_worker *w,
                                struct kap_input *in); /* on the worker, while w->following is set */

@@ -34,7 +34,7 @@ struct expected_input {
 struct kap_control_entries {
     struct expected_input *inputs;
     size_t ninputs, inputs_cap;
-    void (*propose)(void *ctx, struct kap_control_entry notice);
+    void (*propose)(void *ctx, struct kap_control_entry control_entry);
     _Atomic bool has_any[KAP_CONTROL_ENTRY_KINDS];
     kap_mutex lock;                                     /* Protects the rest. */
     struct kap_map *histories[KAP_CONTROL_ENTRY_KINDS]; /* by hash_subject() */
@@ -89,45 +89,46 @@ static void forget_first(struct kap_map *histories)
 }
 
 /* Under the lock. NULL: there is none, and `adds` is false. */
-static struct history *find_history(struct kap_control_entries *all, struct kap_control_entry notice, bool adds)
+static struct history *find_history(struct kap_control_entries *all, struct kap_control_entry entry, bool may_create)
 {
-    const uint64_t hash = hash_subject(notice.subject);
+    const uint64_t hash = hash_subject(entry.subject);
     const struct kap_str key = kap_strn((const char *)&hash, sizeof hash);
-    struct kap_map *histories = all->histories[notice.kind];
+    struct kap_map *histories = all->histories[entry.kind];
     struct history *h = kap_map_get(histories, key);
-    if (h || !adds)
+    if (h || !may_create)
         return h;
     if (kap_map_len(histories) >= SUBJECTS_MAX)
         forget_first(histories);
     h = KAP_NEW(struct history);
     kap_map_put(histories, key, h);
-    all->has_any[notice.kind] = true;
+    all->has_any[entry.kind] = true;
     return h;
 }
 
-void kap_engine_order_control_entries(struct kap_engine *e, void (*propose)(void *ctx, struct kap_control_entry notice))
+void kap_engine_set_control_proposer(struct kap_engine *e,
+                                     void (*propose)(void *ctx, struct kap_control_entry control_entry))
 {
-    e->notices->propose = propose;
+    e->control_entries->propose = propose;
 }
 
-bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry notice)
+bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry entry)
 {
     const int64_t mono_ns = kap_clock_mono(e->clock);
-    kap_lock(&e->notices->lock);
-    struct history *h = find_history(e->notices, notice, true);
+    kap_lock(&e->control_entries->lock);
+    struct history *h = find_history(e->control_entries, entry, true);
     const bool is_due = mono_ns >= h->repeat_at_ns;
     if (is_due)
         h->repeat_at_ns = mono_ns + REPEAT_NS;
-    kap_unlock(&e->notices->lock);
-    if (is_due && kap_engine_is_ordered(e) && e->notices->propose)
-        e->notices->propose(e->tick_ctx, notice);
+    kap_unlock(&e->control_entries->lock);
+    if (is_due && kap_engine_is_ordered(e) && e->control_entries->propose)
+        e->control_entries->propose(e->tick_ctx, entry);
     else if (is_due)
-        kap_engine_apply_control_entry(e, notice, kap_engine_now(e) - 1);
+        kap_engine_apply_control_entry(e, entry, kap_engine_now(e) - 1);
     return is_due;
 }
 
 /* Under the lock. */
-static void compare_input(struct kap_control_entries *all, struct kap_str settings, int64_t until_ns)
+static void note_if_input_missing(struct kap_control_entries *all, struct kap_str settings, int64_t until_ns)
 {
     for (size_t i = 0; i < all->ninputs; i++)
         if (kap_str_is(settings, all->inputs[i].settings))
@@ -137,31 +138,31 @@ static void compare_input(struct kap_control_entries *all, struct kap_str settin
     all->missing_until_ns = until_ns;
 }
 
-void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t clock_ns)
+void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t clock_ns)
 {
-    kap_lock(&e->notices->lock);
-    struct history *h = find_history(e->notices, notice, true);
+    kap_lock(&e->control_entries->lock);
+    struct history *h = find_history(e->control_entries, entry, true);
     if (clock_ns < h->spans[h->latest].after_ns || clock_ns > h->spans[h->latest].until_ns) {
         h->latest = (h->latest + 1) % SPANS;
         h->spans[h->latest].after_ns = clock_ns;
     }
-    h->spans[h->latest].until_ns = clock_ns + lifetimes_ns[notice.kind];
-    if (notice.kind == KAP_CONTROL_ENTRY_INPUT_SET)
-        compare_input(e->notices, notice.subject, h->spans[h->latest].until_ns);
-    kap_unlock(&e->notices->lock);
+    h->spans[h->latest].until_ns = clock_ns + lifetimes_ns[entry.kind];
+    if (entry.kind == KAP_CONTROL_ENTRY_INPUT_SET)
+        note_if_input_missing(e->control_entries, entry.subject, h->spans[h->latest].until_ns);
+    kap_unlock(&e->control_entries->lock);
 }
 
-int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t until_ns)
+int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t until_ns)
 {
     int64_t latest_ns = 0;
-    if (!e->notices->has_any[notice.kind])
+    if (!e->control_entries->has_any[entry.kind])
         return 0;
-    kap_lock(&e->notices->lock);
-    const struct history *h = find_history(e->notices, notice, false);
+    kap_lock(&e->control_entries->lock);
+    const struct history *h = find_history(e->control_entries, entry, false);
     for (size_t i = 0; h && i < SPANS; i++)
         if (h->spans[i].after_ns < until_ns)
             latest_ns = KAP_MAX(latest_ns, h->spans[i].until_ns);
-    kap_unlock(&e->notices->lock);
+    kap_unlock(&e->control_entries->lock);
     return KAP_MIN(latest_ns, until_ns);
 }
 
@@ -180,7 +181,7 @@ int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
 
 void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings)
 {
-    struct kap_control_entries *all = e->notices;
+    struct kap_control_entries *all = e->control_entries;
     KAP_GROW(all->inputs, all->inputs_cap, all->ninputs + 1);
     all->inputs[all->ninputs++] = (struct expected_input){ kap_asprintf("%.*s", KAP_STR_ARG(db)),
                                                            kap_asprintf("%.*s", KAP_STR_ARG(input)),
@@ -190,11 +191,11 @@ void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap
 bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings)
 {
     const int64_t now_ns = kap_engine_now(e);
-    kap_lock(&e->notices->lock);
-    const bool is_missing = now_ns < e->notices->missing_until_ns;
+    kap_lock(&e->control_entries->lock);
+    const bool is_missing = now_ns < e->control_entries->missing_until_ns;
     if (is_missing)
-        kap_buf_add(settings, kap_buf_str(&e->notices->missing_input));
-    kap_unlock(&e->notices->lock);
+        kap_buf_add(settings, kap_buf_str(&e->control_entries->missing_input));
+    kap_unlock(&e->control_entries->lock);
     return is_missing;
 }
 
@@ -215,7 +216,7 @@ static int64_t find_lag(struct kap_control_entries *all, const char *input, int6
 int64_t kap_task_find_input_lag(void *task, int64_t until_ns)
 {
     const struct kap_task *t = task;
-    struct kap_control_entries *all = t->worker->engine->notices;
+    struct kap_control_entries *all = t->worker->engine->control_entries;
     int64_t latest_ns = 0;
     for (size_t k = 0; k < all->ninputs && t->nbranches > 0; k++) { /* A batch task has no branches. */
         for (size_t i = 0; i < t->ningress_dbs; i++) {

@@ -26,19 +26,19 @@ struct kap_control_entry {
 struct kap_control_entries *kap_control_entries_new(void);
 void kap_control_entries_free(struct kap_control_entries *all);
 
-/* Before kap_engine_begin_order(), whose `ctx` it gets. `propose` must not wait. */
-void kap_engine_order_control_entries(struct kap_engine *e,
-                                      void (*propose)(void *ctx, struct kap_control_entry notice));
+/* Before kap_engine_begin_ordered_input(), whose `ctx` it gets. `propose` must not wait. */
+void kap_engine_set_control_proposer(struct kap_engine *e,
+                                     void (*propose)(void *ctx, struct kap_control_entry control_entry));
 /* Before any task starts. The database lags whenever no KAP_CONTROL_ENTRY_INPUT_CURRENT holds for that input. So it also lags while no
  * member is able to report anything, as after a start, or while the leader hangs. */
 void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings);
 /* Appends the settings of an input that another member has, and this one does not expect. False: there is none. */
 bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings);
 /* Publishes a notice of this server. False: it was published within the last second, which is enough. */
-bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry notice);
+bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry entry);
 /* The notice holds after `clock_ns`. */
-void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t clock_ns);
+void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t clock_ns);
 /* The latest time up to `until_ns` at which the notice held; 0: there is none. */
-int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry notice, int64_t until_ns);
+int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t until_ns);
 
 #endif

@@ -41,7 +41,7 @@ struct kap_ingress { /* points of one measurement of one source */
 struct kap_ingress_db { /* a database and policy; lives as long as the engine */
     struct kap_source source;
     _Atomic uint64_t workers;        /* bit set: that worker runs something that wants it */
-    _Atomic int holds;               /* of its measurements; changes under the order lock, as does the next */
+    _Atomic int nbuffered;           /* of its measurements; changes under the order lock, as does the next */
     _Atomic int64_t logged_ns;       /* the position of its latest entry in this process */
     _Atomic bool has_statistics;     /* see kap_engine_expect_statistics() */
     uint32_t users[KAP_WORKERS_MAX]; /* under ingress_dbs_lock */
@@ -62,8 +62,8 @@ struct kap_input {
     struct kap_ingress_db *db;
     size_t bytes;
     int64_t began_ns;
-    bool discard;               /* neither a task nor the input log wants its points */
-    bool loop;                  /* counts against loop_bytes */
+    bool is_discarded;          /* neither a task nor the input log wants its points */
+    bool is_loopback;           /* counts against loop_bytes */
     bool is_for_log, is_logged; /* its points belong into the input log; and it had room when they began to arrive */
     int64_t logged_ns;          /* the time of its entries there; 0: it has none */
     bool is_ordered, is_own;    /* see struct kap_write */
@@ -80,7 +80,7 @@ struct kap_input {
 struct kap_branch {
     struct kap_node *node; /* NULL: a tap */
     struct kap_instance *instance;
-    bool dead;
+    bool is_dead;
     uint32_t refs; /* of routes, and one of the index while it is alive */
     struct kap_task *task;
     struct kap_route_key key;
@@ -95,7 +95,7 @@ struct kap_tap {
 enum kap_task_state { KAP_TASK_RUNNING, KAP_TASK_FAILED, KAP_TASK_STOPPING };
 
 struct kap_task_budget {               /* budget.c; the worker's own */
-    size_t most_groups;                /* while the process is short of memory; else 0 */
+    size_t max_groups;                 /* while the process is short of memory; else 0 */
     const struct kap_sym *tag;         /* whose new values were refused; NULL: the measurement */
     const struct kap_sym *sampled_tag; /* the same for the latest group that was examined */
     size_t votes;                      /* for `tag` */
@@ -106,33 +106,33 @@ struct kap_task_budget {               /* budget.c; the worker's own */
 struct kap_task { /* a running task, or a tap */
     struct kap_str id;
     struct kap_str run;
-    enum kap_task_state state;       /* under tasks_lock */
-    bool opening;                    /* as well */
-    bool is_added;                   /* its worker passes it live input; the worker's own, as is the next */
-    struct kap_lagging_task *behind; /* while a pass feeds it: see catch_up.c */
-    bool is_behind, is_reloaded;     /* under tasks_lock. A task that is behind is neither stopped nor freed */
-    struct kap_instance *instance;   /* NULL: failed, or a tap */
-    char *error;                     /* once it failed */
+    enum kap_task_state state;        /* under tasks_lock */
+    bool is_opening;                  /* as well */
+    bool is_admitted;                 /* its worker passes it live input; the worker's own, as is the next */
+    struct kap_lagging_task *lagging; /* while a pass feeds it: see catch_up.c */
+    bool is_lagging, is_reloaded;     /* under tasks_lock. A task that is behind is neither stopped nor freed */
+    struct kap_instance *instance;    /* NULL: failed, or a tap */
+    char *error;                      /* once it failed */
     struct kap_worker *worker;
     uint64_t seq; /* order of starts */
     struct kap_ingress_db **ingress_dbs;
     size_t ningress_dbs;
-    bool has_left;  /* It no longer counts among their users. */
-    int64_t *bases; /* ingress counts at the start: see tasks.c */
-    size_t nbases;
-    bool all_names; /* some from() takes any measurement */
+    bool has_left_dbs;     /* It no longer counts among their users. */
+    int64_t *start_counts; /* ingress counts at the start: see tasks.c */
+    size_t nstart_counts;
+    bool reads_all_names; /* some from() takes any measurement */
     struct kap_branch **branches;
     size_t nbranches;
     struct kap_tap tap;
-    size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
-    int64_t wall_ahead_ns;          /* of the monotonic clock, when its nodes were opened */
-    int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
-    struct kap_point_set *read;     /* see backfill_overlap.c; NULL: nothing of it may still arrive */
-    struct kap_task *next_read;
-    bool is_counted; /* a stats node watches its root */
-    int64_t entered; /* then: the points of its databases that its worker has had */
-    struct kap_task *next_counted;
-    struct kap_input_buffer *hold_after; /* see kap_engine_buffer_input_after(); NULL: there is none */
+    size_t timer_index;               /* in the worker's heap, SIZE_MAX: not in it */
+    int64_t wall_ahead_ns;            /* of the monotonic clock, when its nodes were opened */
+    int64_t started_ns, stopped_ns;   /* positions in the input log: see stream/engine/recovery.h */
+    struct kap_point_set *backfilled; /* see backfill_overlap.c; NULL: nothing of it may still arrive */
+    struct kap_task *next_backfilled;
+    bool has_root_stats; /* a stats node watches its root */
+    int64_t root_points; /* then: the points of its databases that its worker has had */
+    struct kap_task *next_root_stats;
+    struct kap_input_buffer *reload_buffer; /* see kap_engine_buffer_input_after(); NULL: there is none */
     /* While a batch is worked off: see by_task.c. */
     struct kap_task *next_by_task;
     uint32_t first_point, last_point, npoints;
@@ -166,9 +166,9 @@ static inline const struct kap_target *kap_route_targets(const struct kap_series
 
 struct kap_index; /* index.c */
 
-struct kap_by_task {      /* by_task.c: points of the present batch that wait for their tasks */
-    struct kap_task *now; /* that the latest ones are for; NULL: none */
-    uint32_t most;        /* so many latest ones, and the task's points are worked off */
+struct kap_by_task {               /* by_task.c: points of the present batch that wait for their tasks */
+    struct kap_task *current_task; /* that the latest ones are for; NULL: none */
+    uint32_t latest_limit;         /* so many latest ones, and the task's points are worked off */
     struct kap_rows_entry latest[KAP_ROWS_MAX];
     uint32_t nlatest;
     struct kap_waiting_point {
@@ -187,12 +187,12 @@ struct kap_worker {
     kap_mutex lock;
     pthread_cond_t ready;
     struct kap_msg *head, **tail;
-    bool sleeping, quit;
-    unsigned gathers; /* so many more small writes do not wake it: see worker.c */
+    bool is_sleeping, should_quit;
+    unsigned writes_to_gather; /* so many more small writes do not wake it: see worker.c */
     _Atomic size_t queued_bytes;
     /* the thread's own */
     struct kap_index *index;
-    bool quiet; /* no message has come for a while */
+    bool is_idle; /* no message has come for a while */
     int64_t last_message_ns;
     int64_t aged_ns;     /* monotonic: when the groups of its tasks were aged last */
     int64_t swept_ns;    /* the same for kap_budget_sweep_groups() */
@@ -204,13 +204,13 @@ struct kap_worker {
     int64_t wall_ahead_ns;              /* of the monotonic clock, when the worker has last looked */
     const struct kap_line_batch *batch; /* that is being worked off */
     struct kap_entry_time at;           /* of the latest entry of a cluster */
-    int64_t ticked_ns;                  /* monotonic: when it has asked for a tick; 0: an entry has come since */
+    int64_t tick_requested_ns;          /* monotonic: when it has asked for a tick; 0: an entry has come since */
     _Atomic int64_t logged_ns;          /* of the latest input that was worked off */
     struct kap_feeder *following;       /* passes that retain its input: see catch_up.c */
     struct kap_by_task by_task;         /* the points of that batch which wait for their tasks */
-    struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
-    _Atomic int64_t reads_until_ns;
-    struct kap_task *counted; /* see kap_task.is_counted */
+    struct kap_task *backfilled_tasks;  /* tasks with points that were read from InfluxDB a moment ago */
+    _Atomic int64_t backfilled_until_ns;
+    struct kap_task *root_stats_tasks; /* see kap_task.has_root_stats */
     _Atomic uint32_t ntasks;
     /* For the threads that wait in kap_outputs_refresh(). */
     kap_mutex published_lock;
@@ -226,7 +226,7 @@ struct kap_waiter {
 struct kap_input_buffers { /* input_buffer.c; changes under the order lock */
     struct kap_input_buffer *list;
     struct kap_map *measurements; /* of all holds */
-    unsigned brakes;              /* holds that do */
+    unsigned nbackpressure;       /* holds that do */
     struct kap_kept_entry *kept;  /* by position, from `first` on */
     size_t first, n, cap, bytes;
     _Atomic int64_t lost_ns;          /* the position of the latest entry that did not fit */
@@ -234,7 +234,7 @@ struct kap_input_buffers { /* input_buffer.c; changes under the order lock */
     _Atomic bool are_positions_times; /* of the entries that are not kept; else these have no time */
 };
 
-enum kap_catch_up_kind { KAP_CATCH_UP_HELD, KAP_CATCH_UP_RECENT, KAP_CATCH_UP_LONG, KAP_CATCH_UP_KINDS };
+enum kap_catch_up_kind { KAP_CATCH_UP_BUFFERED, KAP_CATCH_UP_RECENT, KAP_CATCH_UP_LONG, KAP_CATCH_UP_KINDS };
 struct kap_catch_up_queue {    /* catch_up.c; under tasks_lock */
     struct kap_engine *engine; /* NULL: no job runs its passes */
     struct kap_lagging_task *waiting;
@@ -245,7 +245,7 @@ struct kap_engine {
     const struct kap_services *services;
     struct kap_engine_limits limits;
     struct kap_series_cache *cache;
-    struct kap_control_entries *notices;
+    struct kap_control_entries *control_entries;
     _Atomic size_t resident_bytes; /* of the process, when it was last measured */
 
     kap_mutex ingress_dbs_lock;
@@ -272,26 +272,26 @@ struct kap_engine {
     kap_mutex waiters_lock;
     struct kap_waiter *waiters;
     _Atomic unsigned nwaiters;
-    const atomic_uint *brake; /* NULL: input is not slowed down */
+    const atomic_uint *backpressure; /* NULL: input is not slowed down */
 
     kap_mutex order_lock;      /* input reaches all workers in the same order */
     struct kap_engine_log log; /* zeroed: there is none */
     int64_t logged_ns;         /* later entries of the log have later times */
-    struct kap_input_buffers holds;
+    struct kap_input_buffers buffers;
     /* ordered_input.c */
     _Atomic bool is_ordered;
     _Atomic int64_t ahead_ns;   /* see struct kap_entry_time */
     int64_t applied_ns;         /* the time of the latest entry */
     _Atomic int64_t resumed_ns; /* that of the latest one after a pause of KAP_OVERDUE_NS */
-    void (*tick)(void *ctx);
+    void (*request_tick)(void *ctx);
     void *tick_ctx;
     struct kap_clock node_clock;
 
     kap_mutex saves_lock; /* one snapshot at a time */
     _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
 
-    _Atomic int64_t aged_ns; /* when the series cache was aged last */
-    _Atomic int64_t came_ns; /* when the latest points came */
+    _Atomic int64_t aged_ns;         /* when the series cache was aged last */
+    _Atomic int64_t last_arrival_ns; /* when the latest points came */
     _Atomic int64_t points, parse_errors, waits;
     _Atomic size_t loop_bytes, inflight;
     bool one_by_one;
@@ -306,7 +306,7 @@ struct kap_worker *kap_worker_self(void); /* of the calling thread; NULL: it is 
 void kap_worker_send(struct kap_worker *w, struct kap_msg *m);
 /* Runs fn on the worker, after what was sent before, and waits for it. */
 void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void *ctx), void *ctx);
-void kap_worker_input(struct kap_worker *w, struct kap_msg *m);
+void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m);
 /* On the worker: lets the nodes of a task be woken; passes it live input and fires its timers; ends both, and leaves its shard to
  * the caller. */
 void kap_worker_attach_task(struct kap_task *t);
@@ -324,25 +324,25 @@ void kap_by_task_init(struct kap_by_task *q);
 void kap_by_task_done(struct kap_by_task *q);
 /* A point of the worker's batch, for a task. */
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point);
-void kap_by_task_full(struct kap_worker *w);
+void kap_by_task_run_current(struct kap_worker *w);
 /* Sets the members one by one. A whole entry would be made on the stack in parts, and its copy would wait for those stores. */
-static inline void kap_entry_set(struct kap_rows_entry *x, const struct kap_target *to,
-                                 const struct kap_graph_node *node, uint32_t point)
+static inline void kap_by_task_set_entry(struct kap_rows_entry *x, const struct kap_target *to,
+                                         const struct kap_graph_node *node, uint32_t point)
 {
     x->group = to->group;
     x->node = node;
     x->point = point;
     x->decided = to->decided;
 }
-void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
+void kap_by_task_run_all(struct kap_worker *w); /* works off all that wait */
 
 /* backfill_overlap.c: all on the worker */
-void kap_already_read_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *read);
-void kap_already_read_end(struct kap_worker *w, struct kap_task *t);
+void kap_backfill_overlap_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *backfilled);
+void kap_backfill_overlap_end(struct kap_worker *w, struct kap_task *t);
 /* Before each input: forgets what does not arrive any more. */
-void kap_already_read_expire(struct kap_worker *w, int64_t now_ns);
+void kap_backfill_overlap_expire(struct kap_worker *w, int64_t now_ns);
 /* Whether the state of the branch's task has the i-th point of the worker's batch from InfluxDB. */
-bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, size_t i);
+bool kap_backfill_overlap_has(const struct kap_worker *w, const struct kap_branch *b, size_t i);
 
 /* group_aging.c: on the worker, between two messages. Returns the time until the next call. */
 int64_t kap_worker_age_groups(struct kap_worker *w);
@@ -369,25 +369,25 @@ size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, st
 int64_t kap_engine_now(const struct kap_engine *e);
 
 /* input.c */
-void kap_input_done(struct kap_input *in); /* NULL is fine */
-struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded);
-void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add);
+void kap_input_destroy(struct kap_input *in); /* NULL is fine */
+struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool is_limited);
+void kap_ingress_db_add_users(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add);
 void kap_input_apply(struct kap_input *in); /* see kap_engine_apply() */
 void kap_input_unref(struct kap_input *in);
-void kap_input_quiet(struct kap_engine *e); /* gives memory back that the next input would have used */
-void kap_input_family_met(void *ctx, struct kap_family *f);
-void kap_input_series_retired(void *ctx, struct kap_series *list);
-void kap_input_wake(struct kap_engine *e, const struct kap_worker *w);
+void kap_input_shrink_pool(struct kap_engine *e); /* gives memory back that the next input would have used */
+void kap_input_on_new_family(void *ctx, struct kap_family *f);
+void kap_input_on_series_retired(void *ctx, struct kap_series *list);
+void kap_input_wake_writers(struct kap_engine *e, const struct kap_worker *w);
 int64_t kap_ingress_rate(const struct kap_ingress *in, int64_t now_ns);
 double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns);
 
 /* tasks.c */
 bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement);
-void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t);
+void kap_worker_end_failed_task(struct kap_worker *w, struct kap_task *t);
 void kap_tasks_stop_all(struct kap_engine *e);
-struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id); /* NULL: it does not execute */
+struct kap_worker *kap_task_find_worker(struct kap_engine *e, struct kap_str id); /* NULL: it does not execute */
 /* On its worker: the task of that ID if it runs here, and is that one (seq 0: any). */
-struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq);
+struct kap_task *kap_worker_find_task(struct kap_worker *w, struct kap_str id, uint64_t seq);
 
 /* It changes only when the wall clock is set. */
 static inline int64_t kap_engine_wall_ahead(const struct kap_engine *e)

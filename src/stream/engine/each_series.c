@@ -1,6 +1,6 @@
 #include "stream/engine/core.h"
 
-enum { AT_A_TIME = 1000 }; /* new series wait meanwhile */
+enum { SERIES_PER_LOCK = 1000 }; /* new series wait meanwhile */
 
 void kap_engine_each_series(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags),
                             void (*end)(void *ctx), void *ctx)
@@ -10,7 +10,7 @@ void kap_engine_each_series(struct kap_engine *e, void (*fn)(void *ctx, const st
     for (uint32_t i = 0, n = 1; i < n;) {
         kap_series_lock(e->cache);
         n = ids->n;
-        for (const uint32_t to = n - i > AT_A_TIME ? i + AT_A_TIME : n; i < to; i++)
+        for (const uint32_t to = n - i > SERIES_PER_LOCK ? i + SERIES_PER_LOCK : n; i < to; i++)
             if (ids->v[i])
                 fn(ctx, kap_series_tags(ids->v[i]));
         kap_series_unlock(e->cache);

@@ -10,7 +10,7 @@
 static const struct kap_engine_limits default_limits = {
     .queue_bytes = 4u << 20,
     .loop_bytes = 64u << 20,
-    .held_bytes = 256u << 20,
+    .buffered_bytes = 256u << 20,
     .max_series = 1u << 20,
     .max_measurements = 100000,
     .max_names = 4u << 20,
@@ -23,12 +23,12 @@ static size_t choose_max_series(size_t process_bytes)
     return process_bytes ? KAP_MIN(process_bytes / 8 / 512, default_limits.max_series) : default_limits.max_series;
 }
 
-static struct kap_engine_limits limits_of(const struct kap_engine_limits *l)
+static struct kap_engine_limits apply_default_limits(const struct kap_engine_limits *l)
 {
     return (struct kap_engine_limits){
         .queue_bytes = l->queue_bytes ? l->queue_bytes : default_limits.queue_bytes,
         .loop_bytes = l->loop_bytes ? l->loop_bytes : default_limits.loop_bytes,
-        .held_bytes = l->held_bytes ? l->held_bytes : default_limits.held_bytes,
+        .buffered_bytes = l->buffered_bytes ? l->buffered_bytes : default_limits.buffered_bytes,
         .max_series = l->max_series ? l->max_series : choose_max_series(l->process_bytes),
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
@@ -43,15 +43,15 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     struct kap_engine *e = KAP_NEW(struct kap_engine);
     e->clock = opts->clock ? opts->clock : &kap_clock_system;
     e->services = opts->services;
-    e->limits = limits_of(&opts->limits);
+    e->limits = apply_default_limits(&opts->limits);
     e->one_by_one = opts->one_by_one;
-    const struct kap_series_hooks hooks = { e, kap_input_family_met, kap_input_series_retired };
+    const struct kap_series_hooks hooks = { e, kap_input_on_new_family, kap_input_on_series_retired };
     e->cache = kap_series_cache_new(e->limits.max_series, &hooks);
     kap_series_limit_names(e->cache, e->limits.max_names);
     e->ingress_dbs = kap_map_new();
-    e->notices = kap_control_entries_new();
+    e->control_entries = kap_control_entries_new();
     e->tasks = kap_map_new();
-    e->holds.measurements = kap_map_new();
+    e->buffers.measurements = kap_map_new();
     e->taps = kap_map_new();
     kap_mutex_init(&e->ingress_dbs_lock, "engine:ingress_dbs");
     kap_mutex_init(&e->ingress_lock, "engine:ingress");
@@ -75,7 +75,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     return KAP_OK;
 }
 
-static void free_entrances(struct kap_engine *e)
+static void free_ingress_dbs(struct kap_engine *e)
 {
     for (struct kap_ingress_db *en = e->first_ingress_db, *next; en; en = next) {
         next = en->next;
@@ -101,14 +101,14 @@ void kap_engine_free(struct kap_engine *e)
         kap_worker_stop(&e->workers[i]);
     for (struct kap_input *in = e->pool, *next; in; in = next) {
         next = in->next;
-        kap_input_done(in);
+        kap_input_destroy(in);
     }
     kap_series_cache_free(e->cache);
-    free_entrances(e);
-    kap_control_entries_free(e->notices);
+    free_ingress_dbs(e);
+    kap_control_entries_free(e->control_entries);
     kap_map_free(e->tasks);
     kap_map_free(e->taps);
-    kap_map_free(e->holds.measurements);
+    kap_map_free(e->buffers.measurements);
     kap_free(e->workers);
     kap_mutex_destroy(&e->ingress_dbs_lock);
     kap_mutex_destroy(&e->ingress_lock);
@@ -121,7 +121,7 @@ void kap_engine_free(struct kap_engine *e)
     kap_free(e);
 }
 
-static void nothing(struct kap_worker *w, void *ctx)
+static void do_nothing(struct kap_worker *w, void *ctx)
 {
 }
 
@@ -132,7 +132,7 @@ void kap_engine_drain(struct kap_engine *e)
     (void)kap_engine_await_tasks(e, INT64_MAX);
     do {
         for (unsigned i = 0; i < e->nworkers; i++)
-            kap_worker_call(&e->workers[i], nothing, NULL);
+            kap_worker_call(&e->workers[i], do_nothing, NULL);
     } while (atomic_load(&e->inflight) != 0 && !kap_stop_is_overdue());
 }
 
@@ -140,7 +140,7 @@ void kap_engine_stats(struct kap_engine *e, struct kap_engine_stats *ret)
 {
     *ret = (struct kap_engine_stats){
         .points = atomic_load(&e->points),
-        .came_ns = atomic_load(&e->came_ns),
+        .last_arrival_ns = atomic_load(&e->last_arrival_ns),
         .parse_errors = atomic_load(&e->parse_errors),
         .waits = atomic_load(&e->waits),
         .save_pause_max_ns = atomic_load(&e->save_pause_max_ns),

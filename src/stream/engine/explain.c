@@ -7,29 +7,29 @@
 
 struct gathered {
     struct kap_graph *graph;
-    int64_t filled_from_ns;
+    int64_t backfilled_from_ns;
     struct kap_node_reason (*reasons)[KAP_REASONS_ALL]; /* of each node; texts are copies */
-    const struct kap_explain *asked;
+    const struct kap_explain *question;
     struct kap_buf why; /* an object; empty: nothing is known */
     struct kap_explanation_values values;
 };
 
 /* The first alert that knows an answer, or the one that is named. */
-static void ask_why(struct kap_instance *s, struct gathered *g)
+static void explain_alert(struct kap_instance *s, struct gathered *g)
 {
-    const struct kap_str name = g->asked->node;
+    const struct kap_str name = g->question->node;
     bool known = false;
     for (size_t i = 0; i < s->n && !known; i++) {
         struct kap_node *n = &s->nodes[i];
         struct kap_json j;
-        if (!n->run->why || (name.n && !kap_str_is(name, n->gn->name)))
+        if (!n->run->explain || (name.n && !kap_str_is(name, n->gn->name)))
             continue;
         kap_buf_reset(&g->why);
         kap_json_init(&j, &g->why, false);
         kap_json_object(&j);
         kap_json_key(&j, "node");
         kap_json_cstr(&j, n->gn->name);
-        known = n->run->why(n, n->state, &g->asked->why, &g->values, &j);
+        known = n->run->explain(n, n->state, &g->question->why, &g->values, &j);
         kap_json_object_end(&j);
     }
     if (!known)
@@ -39,10 +39,10 @@ static void ask_why(struct kap_instance *s, struct gathered *g)
 static void gather(struct kap_instance *s, void *ctx)
 {
     struct gathered *g = ctx;
-    if (g->asked)
-        ask_why(s, g);
+    if (g->question)
+        explain_alert(s, g);
     g->graph = kap_graph_ref(s->graph);
-    g->filled_from_ns = s->filled_from_ns;
+    g->backfilled_from_ns = s->backfilled_from_ns;
     g->reasons = kap_calloc(s->n, sizeof *g->reasons);
     for (size_t i = 0; i < s->n; i++)
         for (size_t k = 0; k < KAP_REASONS_ALL && s->nodes[i].reasons; k++) {
@@ -51,7 +51,7 @@ static void gather(struct kap_instance *s, void *ctx)
         }
 }
 
-static void drop(struct gathered *g)
+static void gathered_done(struct gathered *g)
 {
     for (size_t i = 0; i < g->graph->n; i++)
         for (size_t k = 0; k < KAP_REASONS_ALL; k++)
@@ -61,7 +61,7 @@ static void drop(struct gathered *g)
     kap_graph_unref(g->graph);
 }
 
-static void count_json(struct kap_json *j, int64_t count, const char *name, const char *text)
+static void write_count(struct kap_json *j, int64_t count, const char *name, const char *text)
 {
     kap_json_object(j);
     kap_json_key(j, "count");
@@ -71,7 +71,7 @@ static void count_json(struct kap_json *j, int64_t count, const char *name, cons
     kap_json_object_end(j);
 }
 
-static void number(struct kap_json *j, const char *name, int64_t value)
+static void write_number(struct kap_json *j, const char *name, int64_t value)
 {
     kap_json_key(j, name);
     kap_json_i64(j, value);
@@ -81,7 +81,7 @@ static void write_reasons(struct kap_json *j, const struct kap_node_reason *reas
 {
     for (size_t k = 0; k < KAP_NODE_REASONS; k++)
         if (reasons[k].count > 0)
-            count_json(j, reasons[k].count, name, reasons[k].text);
+            write_count(j, reasons[k].count, name, reasons[k].text);
 }
 
 static void write_reason_list(struct kap_json *j, const char *key, const struct kap_node_reason *reasons,
@@ -93,7 +93,7 @@ static void write_reason_list(struct kap_json *j, const char *key, const struct 
     kap_json_array_end(j);
 }
 
-static void edges_json(struct kap_json *j, const struct kap_node_stats *st)
+static void write_edges(struct kap_json *j, const struct kap_node_stats *st)
 {
     kap_json_key(j, "edges");
     kap_json_array(j);
@@ -101,24 +101,24 @@ static void edges_json(struct kap_json *j, const struct kap_node_stats *st)
         kap_json_object(j);
         kap_json_key(j, "to");
         kap_json_cstr(j, st->edges[i].to->name);
-        number(j, "processed", st->edges[i].processed);
+        write_number(j, "processed", st->edges[i].processed);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
 }
 
-static void counters_json(struct kap_json *j, const struct kap_node_stats *st)
+static void write_counters(struct kap_json *j, const struct kap_node_stats *st)
 {
     kap_json_key(j, "counters");
     kap_json_object(j);
     for (size_t i = 0; i < st->ncounters; i++)
-        number(j, st->counter_names[i], st->counters[i]);
+        write_number(j, st->counter_names[i], st->counters[i]);
     kap_json_object_end(j);
 }
 
 /* The fields of one kind; `kind` LOWEST: with the highest beside it. */
-static void fields_json(struct kap_json *j, const char *key, const struct kap_graph_node *n,
-                        enum kap_explanation_kind kind, const struct kap_explanation_values *values)
+static void write_fields(struct kap_json *j, const char *key, const struct kap_graph_node *n,
+                         enum kap_explanation_kind kind, const struct kap_explanation_values *values)
 {
     bool any = false;
     for (size_t i = 0; i < values->n; i++) {
@@ -145,17 +145,18 @@ static void fields_json(struct kap_json *j, const char *key, const struct kap_gr
 }
 
 /* What it had passed on at the time that was asked for. */
-static void values_json(struct kap_json *j, const struct kap_graph_node *n, const struct kap_explanation_values *values)
+static void write_values(struct kap_json *j, const struct kap_graph_node *n,
+                         const struct kap_explanation_values *values)
 {
-    fields_json(j, "values", n, KAP_EXPLANATION_FIELD, values);
-    fields_json(j, "ranges", n, KAP_EXPLANATION_LOWEST, values);
+    write_fields(j, "values", n, KAP_EXPLANATION_FIELD, values);
+    write_fields(j, "ranges", n, KAP_EXPLANATION_LOWEST, values);
     for (size_t i = 0; i < values->n; i++)
         if (values->v[i].node == n && !values->v[i].field)
-            number(j, "points", llround(values->v[i].v));
+            write_number(j, "points", llround(values->v[i].v));
 }
 
-static void node_json(struct kap_json *j, const struct kap_node_stats *st, const struct kap_node_reason *reasons,
-                      const struct kap_explanation_values *values)
+static void write_node(struct kap_json *j, const struct kap_node_stats *st, const struct kap_node_reason *reasons,
+                       const struct kap_explanation_values *values)
 {
     const struct kap_graph_node *n = st->node;
     const struct kap_node_run *run = n->type->run;
@@ -174,39 +175,39 @@ static void node_json(struct kap_json *j, const struct kap_node_stats *st, const
         kap_json_cstr(j, n->edge == KAP_EDGE_BATCH ? "batches" : "points");
     }
     if (n->line) {
-        number(j, "line", n->line);
-        number(j, "character", n->character);
+        write_number(j, "line", n->line);
+        write_number(j, "character", n->character);
     }
-    values_json(j, n, values);
-    number(j, "in", st->collected);
-    number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* each child is given the same */
+    write_values(j, n, values);
+    write_number(j, "in", st->collected);
+    write_number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* each child is given the same */
     kap_json_key(j, "dropped");
     kap_json_array(j);
     /* an end of a chain passes nothing on, whatever comes */
-    int64_t dropped = st->nedges > 0 && run->drops ? st->collected - st->edges[0].processed - st->errors : 0;
+    int64_t dropped = st->nedges > 0 && run->drop_reason ? st->collected - st->edges[0].processed - st->errors : 0;
     if (n->nparents && n->parents[0]->edge != KAP_EDGE_BATCH) /* The reasons count points, not batches. */
         for (size_t k = 0; k < KAP_NODE_REASONS; k++)
             dropped -= reasons[KAP_REASONS_DROPPED + k].count;
     if (dropped > 0)
-        count_json(j, dropped, "why", run->drops);
+        write_count(j, dropped, "why", run->drop_reason);
     write_reasons(j, reasons + KAP_REASONS_DROPPED, "why");
     kap_json_array_end(j);
     write_reason_list(j, "late", reasons + KAP_REASONS_LATE, "why");
     kap_json_key(j, "holds");
-    kap_json_cstr(j, st->nedges > 0 ? run->holds : NULL);
+    kap_json_cstr(j, st->nedges > 0 ? run->wait_reason : NULL);
     write_reason_list(j, "errors", reasons + KAP_REASONS_ERRORS, "error");
-    number(j, "groups", st->working_cardinality);
-    number(j, "bytes", st->bytes);
-    number(j, "cpu_ns", st->cpu_ns);
-    counters_json(j, st);
-    edges_json(j, st);
+    write_number(j, "groups", st->working_cardinality);
+    write_number(j, "bytes", st->bytes);
+    write_number(j, "cpu_ns", st->cpu_ns);
+    write_counters(j, st);
+    write_edges(j, st);
     kap_json_object_end(j);
 }
 
-enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
+enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *question,
                                    kap_explain_fn add, void *ctx, struct kap_json *j, struct kap_error *err)
 {
-    struct gathered g = { .asked = asked };
+    struct gathered g = { .question = question };
     struct kap_task_stats stats;
     struct kap_graph *graph;
     KAP_TRY(kap_engine_with_task(e, id, gather, &g, err));
@@ -216,13 +217,13 @@ enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, cons
         kap_json_key(j, "nodes");
         kap_json_array(j);
         for (size_t i = 0; i < stats.n; i++)
-            node_json(j, &stats.nodes[i], g.reasons[stats.nodes[i].node->index], &g.values);
+            write_node(j, &stats.nodes[i], g.reasons[stats.nodes[i].node->index], &g.values);
         kap_json_array_end(j);
         if (add)
             add(ctx, graph, j);
-        if (g.filled_from_ns) {
+        if (g.backfilled_from_ns) {
             kap_json_key(j, "filled_from");
-            kap_json_time(j, g.filled_from_ns);
+            kap_json_time(j, g.backfilled_from_ns);
         }
         if (g.why.n) {
             kap_json_key(j, "why");
@@ -232,7 +233,7 @@ enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, cons
     } else if (st == KAP_OK) {
         st = kap_fail(err, KAP_ESTATE, "task '%.*s' was started anew meanwhile", KAP_STR_ARG(id));
     }
-    drop(&g);
+    gathered_done(&g);
     if (st == KAP_OK || st == KAP_ESTATE) {
         kap_task_stats_done(&stats);
         kap_graph_unref(graph);

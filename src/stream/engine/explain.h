@@ -19,7 +19,7 @@ typedef void (*kap_explain_fn)(void *ctx, const struct kap_graph *graph, struct 
  * `asked`, unless NULL, adds "why" as the alert node tells it, and to the nodes "values", "ranges" and "points", what they had
  * passed on by then; where nothing is known they are left out. add(), unless NULL, writes further members.
  * KAP_ENOTFOUND: the task does not execute. */
-enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
+enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *question,
                                    kap_explain_fn add, void *ctx, struct kap_json *j, struct kap_error *err);
 
 #endif

@@ -22,14 +22,14 @@ static void age_tasks(struct kap_worker *w, void (*age)(struct kap_task *t))
     struct kap_task **own = KAP_ARRAY(struct kap_task *, kap_map_len(e->tasks) + 1);
     while (kap_map_next(e->tasks, &i, NULL, &value)) {
         struct kap_task *t = value;
-        if (t->state == KAP_TASK_RUNNING && t->worker == w && t->is_added)
+        if (t->state == KAP_TASK_RUNNING && t->worker == w && t->is_admitted)
             own[n++] = t;
     }
     kap_unlock(&e->tasks_lock);
     for (i = 0; i < n; i++) {
         age(own[i]);
-        if (kap_shard_has_failed(own[i]->instance))
-            kap_worker_task_failed(w, own[i]);
+        if (kap_instance_has_failed(own[i]->instance))
+            kap_worker_end_failed_task(w, own[i]);
     }
     kap_free((void *)own);
 }

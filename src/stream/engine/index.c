@@ -89,29 +89,29 @@ static void list_append(struct list *to, const struct list *from)
         list_add(to, from->v[i]);
 }
 
-static struct kap_str address(const struct kap_sym *const *y)
+static struct kap_str pointer_key(const struct kap_sym *const *y)
 {
     return kap_strn((const char *)y, sizeof *y);
 }
 
-static struct bucket *bucket_of(struct kap_index *ix, const struct kap_sym *name, bool make)
+static struct bucket *find_bucket(struct kap_index *ix, const struct kap_sym *name, bool may_create)
 {
     if (!name)
         return &ix->any;
-    struct bucket *b = (struct bucket *)kap_map_get(ix->by_name, address(&name));
-    if (!b && make) {
+    struct bucket *b = (struct bucket *)kap_map_get(ix->by_name, pointer_key(&name));
+    if (!b && may_create) {
         b = KAP_NEW(struct bucket);
-        kap_map_put(ix->by_name, address(&name), b);
+        kap_map_put(ix->by_name, pointer_key(&name), b);
     }
     return b;
 }
 
-static struct by_tag *tag_of(struct bucket *b, const struct kap_sym *tag, bool make)
+static struct by_tag *find_tag(struct bucket *b, const struct kap_sym *tag, bool may_create)
 {
     for (uint32_t i = 0; i < b->ntags; i++)
         if (b->tags[i].tag == tag)
             return &b->tags[i];
-    if (!make)
+    if (!may_create)
         return NULL;
     KAP_GROW(b->tags, b->cap_tags, b->ntags + 1);
     struct by_tag *bt = &b->tags[b->ntags++];
@@ -121,12 +121,12 @@ static struct by_tag *tag_of(struct bucket *b, const struct kap_sym *tag, bool m
 
 void kap_index_add(struct kap_index *ix, struct kap_branch *b)
 {
-    struct bucket *bucket = bucket_of(ix, b->key.name, true);
+    struct bucket *bucket = find_bucket(ix, b->key.name, true);
     if (!b->key.tag) {
         list_add(&bucket->plain, b);
         return;
     }
-    struct by_tag *bt = tag_of(bucket, b->key.tag, true);
+    struct by_tag *bt = find_tag(bucket, b->key.tag, true);
     list_add(&bt->all, b);
     struct list *l = (struct list *)kap_map_get(bt->values, b->key.tag_value);
     if (!l) {
@@ -138,14 +138,14 @@ void kap_index_add(struct kap_index *ix, struct kap_branch *b)
 
 void kap_index_remove(struct kap_index *ix, struct kap_branch *b)
 {
-    struct bucket *bucket = bucket_of(ix, b->key.name, false);
+    struct bucket *bucket = find_bucket(ix, b->key.name, false);
     if (!bucket)
         return;
     if (!b->key.tag) {
         list_remove(&bucket->plain, b);
         return;
     }
-    struct by_tag *bt = tag_of(bucket, b->key.tag, false);
+    struct by_tag *bt = find_tag(bucket, b->key.tag, false);
     struct list *l = bt ? (struct list *)kap_map_get(bt->values, b->key.tag_value) : NULL;
     if (!l)
         return;
@@ -158,7 +158,7 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b)
     }
 }
 
-static void collect(struct list *found, const struct bucket *b, const struct kap_series *s)
+static void collect_candidates(struct list *found, const struct bucket *b, const struct kap_series *s)
 {
     list_append(found, &b->plain);
     for (uint32_t i = 0; i < b->ntags; i++) {
@@ -172,10 +172,10 @@ static void collect(struct list *found, const struct bucket *b, const struct kap
 size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret)
 {
     ix->found.n = 0;
-    collect(&ix->found, &ix->any, s);
-    const struct bucket *b = bucket_of(ix, s->family->name, false);
+    collect_candidates(&ix->found, &ix->any, s);
+    const struct bucket *b = find_bucket(ix, s->family->name, false);
     if (b)
-        collect(&ix->found, b, s);
+        collect_candidates(&ix->found, b, s);
     *ret = ix->found.v;
     return ix->found.n;
 }

@@ -13,15 +13,15 @@
 #include <stdlib.h>
 
 /* Kept for the next request; few when all is quiet. */
-enum { POOLED_INPUTS = 32, POOLED_QUIET = 1 };
+enum { POOLED_INPUTS = 32, POOLED_WHEN_IDLE = 1 };
 
 #define POOLED_BYTES (8u << 20)
 
-enum { TALLIED_FAMILIES = 16 };
+enum { COUNTED_FAMILIES = 16 };
 
 /* ---- ingress_dbs ---- */
 
-struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded)
+struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool is_limited)
 {
     char few[256];
     const size_t n = db.n + 1 + rp.n;
@@ -32,7 +32,7 @@ struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str d
         memcpy(key + db.n + 1, rp.p, rp.n);
     kap_lock(&e->ingress_dbs_lock);
     struct kap_ingress_db *en = (struct kap_ingress_db *)kap_map_get(e->ingress_dbs, kap_strn(key, n));
-    if (!en && (!bounded || e->ningress_dbs < e->limits.max_measurements)) {
+    if (!en && (!is_limited || e->ningress_dbs < e->limits.max_measurements)) {
         en = KAP_NEW(struct kap_ingress_db);
         en->source = (struct kap_source){ kap_sym(db), kap_sym(rp), e->ningress_dbs++ };
         en->by_name = kap_map_new();
@@ -47,7 +47,7 @@ struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str d
     return en;
 }
 
-void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add)
+void kap_ingress_db_add_users(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add)
 {
     kap_lock(&e->ingress_dbs_lock);
     en->users[worker] = (uint32_t)((int)en->users[worker] + add);
@@ -59,13 +59,13 @@ void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigne
 
 static bool has_readers(const struct kap_ingress_db *en)
 {
-    return atomic_load(&en->workers) || atomic_load(&en->holds) ||
+    return atomic_load(&en->workers) || atomic_load(&en->nbuffered) ||
            atomic_load(&en->workers); /* Either may replace the other. */
 }
 
 /* ---- counters ---- */
 
-static struct kap_ingress *ingress_of(struct kap_engine *e, struct kap_ingress_db *en, const struct kap_sym *name)
+static struct kap_ingress *get_ingress(struct kap_engine *e, struct kap_ingress_db *en, const struct kap_sym *name)
 {
     kap_lock(&e->ingress_lock);
     if (e->ningress >= e->limits.max_measurements &&
@@ -85,10 +85,10 @@ static struct kap_ingress *ingress_of(struct kap_engine *e, struct kap_ingress_d
     return in;
 }
 
-void kap_input_family_met(void *ctx, struct kap_family *f)
+void kap_input_on_new_family(void *ctx, struct kap_family *f)
 {
     struct kap_ingress_db *en = (struct kap_ingress_db *)(uintptr_t)f->source; /* its first member */
-    f->user = ingress_of((struct kap_engine *)ctx, en, f->name);
+    f->user = get_ingress((struct kap_engine *)ctx, en, f->name);
 }
 
 static void note_pause(struct kap_ingress *in, int64_t seconds)
@@ -146,47 +146,47 @@ double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns)
 
 /* The points of a batch by measurement. Agents write their measurements in turn, and the shared counters would then be
  * changed atomically for each point. */
-struct tally {
+struct batch_counts {
     struct {
         const struct kap_family *family;
         size_t points;
-    } v[TALLIED_FAMILIES];
+    } v[COUNTED_FAMILIES];
     size_t n;
     int64_t second;
 };
 
-static void tally_flush(struct tally *t)
+static void flush_counts(struct batch_counts *t)
 {
     for (size_t k = 0; k < t->n; k++)
         ingress_add((struct kap_ingress *)t->v[k].family->user, (int64_t)t->v[k].points, t->second);
     t->n = 0;
 }
 
-static void tally_add(struct tally *t, const struct kap_family *f, size_t points)
+static void add_count(struct batch_counts *t, const struct kap_family *f, size_t points)
 {
     for (size_t k = 0; k < t->n; k++)
         if (t->v[k].family == f) {
             t->v[k].points += points;
             return;
         }
-    if (t->n == TALLIED_FAMILIES)
-        tally_flush(t);
+    if (t->n == COUNTED_FAMILIES)
+        flush_counts(t);
     t->v[t->n].family = f;
     t->v[t->n++].points = points;
 }
 
-static void count(struct kap_engine *e, const struct kap_line_batch *b, int64_t now_ns)
+static void count_points(struct kap_engine *e, const struct kap_line_batch *b, int64_t now_ns)
 {
-    struct tally tally = { .second = now_ns / INT64_C(1000000000) };
+    struct batch_counts counts = { .second = now_ns / INT64_C(1000000000) };
     for (size_t i = 0; i < b->n;) {
         const struct kap_line_shape *shape = b->points[i].shape;
         const struct kap_family *f = b->points[i].series->family;
         const size_t start = i;
         while (i < b->n && ((shape->family && b->points[i].shape == shape) || b->points[i].series->family == f))
             i++;
-        tally_add(&tally, f, i - start);
+        add_count(&counts, f, i - start);
     }
-    tally_flush(&tally);
+    flush_counts(&counts);
     atomic_fetch_add(&e->points, (int64_t)b->n);
 }
 
@@ -204,10 +204,10 @@ static int ingress_cmp(const void *a, const void *b)
     return cmp ? cmp : kap_sym_cmp(x->in->name, y->in->name);
 }
 
-void kap_engine_ingress(struct kap_engine *e,
-                        void (*fn)(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
-                                   int64_t points),
-                        void *ctx)
+void kap_engine_each_ingress(struct kap_engine *e,
+                             void (*fn)(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
+                                        int64_t points),
+                             void *ctx)
 {
     kap_lock(&e->ingress_dbs_lock);
     kap_lock(&e->ingress_lock);
@@ -233,8 +233,8 @@ static bool is_one_of(const struct kap_ingress *in, const struct kap_sym *const 
     return names == NULL;
 }
 
-static int64_t last_second(struct kap_engine *e, const struct kap_ingress_db *en, const struct kap_sym *const *names,
-                           size_t nnames)
+static int64_t find_last_second(struct kap_engine *e, const struct kap_ingress_db *en,
+                                const struct kap_sym *const *names, size_t nnames)
 {
     int64_t last = 0;
     kap_lock(&e->ingress_lock);
@@ -245,14 +245,14 @@ static int64_t last_second(struct kap_engine *e, const struct kap_ingress_db *en
     return last;
 }
 
-int64_t kap_engine_came_ns(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
-                           const struct kap_sym *const *names, size_t nnames)
+int64_t kap_engine_last_arrival_ns(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                                   const struct kap_sym *const *names, size_t nnames)
 {
     int64_t last = 0;
     for (size_t i = 0; i < n; i++) {
         const struct kap_ingress_db *en = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, true);
         if (en)
-            last = KAP_MAX(last, last_second(e, en, names, nnames));
+            last = KAP_MAX(last, find_last_second(e, en, names, nnames));
     }
     return last * INT64_C(1000000000);
 }
@@ -274,11 +274,11 @@ static struct kap_input *input_new(struct kap_engine *e)
     in->engine = e;
     in->parser = kap_line_parser_new();
     for (unsigned i = 0; i < e->nworkers; i++)
-        in->msgs[i] = (struct kap_input_msg){ { .run = kap_worker_input }, in };
+        in->msgs[i] = (struct kap_input_msg){ { .run = kap_worker_process_input }, in };
     return in;
 }
 
-void kap_input_done(struct kap_input *in)
+void kap_input_destroy(struct kap_input *in)
 {
     if (!in)
         return;
@@ -302,15 +302,15 @@ void kap_input_free(struct kap_input *in)
         in = NULL;
     }
     kap_unlock(&e->pool_lock);
-    kap_input_done(in);
+    kap_input_destroy(in);
 }
 
 /* Nothing came for a while. */
-void kap_input_quiet(struct kap_engine *e)
+void kap_input_shrink_pool(struct kap_engine *e)
 {
     kap_lock(&e->pool_lock);
     struct kap_input *surplus = NULL;
-    while (e->npool > POOLED_QUIET) {
+    while (e->npool > POOLED_WHEN_IDLE) {
         struct kap_input *in = e->pool;
         e->pool = in->next;
         e->npool--;
@@ -320,7 +320,7 @@ void kap_input_quiet(struct kap_engine *e)
     kap_unlock(&e->pool_lock);
     while (surplus) {
         struct kap_input *next = surplus->next;
-        kap_input_done(surplus);
+        kap_input_destroy(surplus);
         surplus = next;
     }
 }
@@ -330,7 +330,7 @@ void kap_input_unref(struct kap_input *in)
     if (atomic_fetch_sub(&in->refs, 1) != 1)
         return;
     struct kap_engine *e = in->engine;
-    if (in->loop)
+    if (in->is_loopback)
         atomic_fetch_sub(&e->loop_bytes, in->bytes);
     kap_input_free(in);
     atomic_fetch_sub(&e->inflight, 1);
@@ -355,7 +355,7 @@ static void age_series(struct kap_engine *e, int64_t now_ns)
 }
 
 /* Any other word means nanoseconds. */
-static int64_t unit_of(struct kap_str precision)
+static int64_t parse_precision(struct kap_str precision)
 {
     const int64_t unit_ns = kap_line_precision(precision);
     if (kap_str_is(precision, "auto"))
@@ -365,7 +365,7 @@ static int64_t unit_of(struct kap_str precision)
 
 /* Points without a policy belong to the one that InfluxDB makes with each database. Where a task asks for the empty policy, which was
  * the way to get such points, they remain its own. */
-static struct kap_ingress_db *ingress_db_of(struct kap_engine *e, const struct kap_write *w)
+static struct kap_ingress_db *choose_ingress_db(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
     if (!en || w->rp.n || w->packed || has_readers(en))
@@ -374,17 +374,17 @@ static struct kap_ingress_db *ingress_db_of(struct kap_engine *e, const struct k
 }
 
 /* NULL: there are too many databases. */
-static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, struct kap_line_options *ret_opts,
-                               struct kap_error *err)
+static struct kap_input *begin_input(struct kap_engine *e, const struct kap_write *w, struct kap_line_options *ret_opts,
+                                     struct kap_error *err)
 {
-    struct kap_ingress_db *en = ingress_db_of(e, w);
+    struct kap_ingress_db *en = choose_ingress_db(e, w);
     if (!en) {
         (void)kap_fail(err, KAP_ELIMIT, "too many databases and retention policies");
         return NULL;
     }
     struct kap_input *in = input_new(e);
     in->db = en;
-    in->loop = false;
+    in->is_loopback = false;
     in->is_ordered = w->is_ordered;
     in->is_own = w->is_own;
     in->at = (struct kap_entry_time){ 0 };
@@ -394,14 +394,14 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     /* They would keep an idle disk busy. A cluster orders them only for a task, and this member may be its standby. */
     const bool is_unread_statistics = !is_read && w->is_own && !w->is_ordered;
     in->is_for_log = e->log.add && !is_unread_statistics;
-    in->is_logged = in->is_for_log && e->log.wants(e->log.ctx, atomic_load(&en->holds) > 0);
-    in->discard = !is_read && !in->is_logged && !w->is_ordered;
+    in->is_logged = in->is_for_log && e->log.is_accepting(e->log.ctx, atomic_load(&en->nbuffered) > 0);
+    in->is_discarded = !is_read && !in->is_logged && !w->is_ordered;
     age_series(e, in->began_ns);
     *ret_opts = (struct kap_line_options){
-        .unit_ns = unit_of(w->precision),
+        .unit_ns = parse_precision(w->precision),
         .now_ns = w->now_ns ? w->now_ns : in->began_ns,
-        .expected = in->discard ? 0 : KAP_MAX(w->body.n, w->expected),
-        .discard = in->discard,
+        .expected_bytes = in->is_discarded ? 0 : KAP_MAX(w->body.n, w->expected_bytes),
+        .discard = in->is_discarded,
         .bad_line = w->bad_line,
         .bad_line_ctx = w->bad_line_ctx,
     };
@@ -410,24 +410,24 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
 
 static void log_capped(const struct kap_input *in)
 {
-    if (in->batch.capped)
+    if (in->batch.clamped_field)
         kap_log_often(KAP_LOG_WARN, "engine", "an unsigned integer is too large and counts as 9223372036854775807",
-                      kap_kv_s("database", in->db->source.db->s), kap_kv_s("field", in->batch.capped->s));
+                      kap_kv_s("database", in->db->source.db->s), kap_kv_s("field", in->batch.clamped_field->s));
 }
 
 static void count_input(const struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
-    count(e, &in->batch, in->began_ns);
+    count_points(e, &in->batch, in->began_ns);
     if (in->batch.n && !in->is_own)
-        atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
+        atomic_store_explicit(&e->last_arrival_ns, in->began_ns, memory_order_relaxed);
     if (in->is_for_log && !in->is_logged && in->batch.n)
         e->log.leave_out(e->log.ctx, in->batch.n);
 }
 
 /* Sets *ret to `in`, or frees it when nothing of it counts. */
-static enum kap_status parsed(struct kap_input *in, enum kap_status st, const struct kap_write *w,
-                              struct kap_input **ret, size_t *n)
+static enum kap_status finish_input(struct kap_input *in, enum kap_status st, const struct kap_write *w,
+                                    struct kap_input **ret, size_t *n)
 {
     struct kap_engine *e = in->engine;
     *ret = NULL;
@@ -442,14 +442,14 @@ static enum kap_status parsed(struct kap_input *in, enum kap_status st, const st
         count_input(in);
     *n = in->batch.n;
     in->bytes = sizeof *in + kap_line_batch_used(&in->batch);
-    if (in->discard) /* no task reads them; a task that starts now gets the points that are written later */
+    if (in->is_discarded) /* no task reads them; a task that starts now gets the points that are written later */
         in->batch.n = 0;
     *ret = in;
     return st;
 }
 
-static enum kap_status parse(struct kap_input *in, const struct kap_write *w, const struct kap_line_options *opts,
-                             struct kap_error *err)
+static enum kap_status parse_body(struct kap_input *in, const struct kap_write *w, const struct kap_line_options *opts,
+                                  struct kap_error *err)
 {
     struct kap_series_cache *cache = in->engine->cache;
     const struct kap_source *source = &in->db->source;
@@ -463,24 +463,24 @@ enum kap_status kap_engine_parse(struct kap_engine *e, const struct kap_write *w
                                  struct kap_error *err)
 {
     struct kap_line_options opts;
-    struct kap_input *in = *ret = begin(e, w, &opts, err);
+    struct kap_input *in = *ret = begin_input(e, w, &opts, err);
     if (!in)
         return KAP_ELIMIT;
-    const enum kap_status st = parse(in, w, &opts, err);
-    return parsed(in, st, w, ret, n);
+    const enum kap_status st = parse_body(in, w, &opts, err);
+    return finish_input(in, st, w, ret, n);
 }
 
-void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret)
+void kap_engine_format_lines(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret)
 {
     struct kap_line_options opts;
-    struct kap_input *in = begin(e, w, &opts, NULL);
+    struct kap_input *in = begin_input(e, w, &opts, NULL);
     if (!in)
         return;
     opts.discard = false;
     opts.bad_line = NULL;
-    (void)parse(in, w, &opts, NULL);
+    (void)parse_body(in, w, &opts, NULL);
     for (size_t i = 0; i < in->batch.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&in->batch, i, &room, &p);
         kap_line_write(ret, &p, 1);
@@ -491,15 +491,15 @@ void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct 
 struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_line_options opts;
-    struct kap_input *in = begin(e, w, &opts, NULL);
+    struct kap_input *in = begin_input(e, w, &opts, NULL);
     if (in)
-        kap_line_begin_pieces(in->parser, e->cache, &in->db->source, &opts, &in->batch);
+        kap_line_begin_chunks(in->parser, e->cache, &in->db->source, &opts, &in->batch);
     return in;
 }
 
-void kap_input_piece(struct kap_input *in, struct kap_str text)
+void kap_input_add_piece(struct kap_input *in, struct kap_str text)
 {
-    kap_line_piece(in->parser, text);
+    kap_line_add_chunk(in->parser, text);
 }
 
 void kap_input_add_message(struct kap_input *in, struct kap_str text, int64_t time_ns)
@@ -513,7 +513,7 @@ void kap_input_set_bookmark(struct kap_input *in, struct kap_str bookmark)
     in->is_logged |= bookmark.n && in->is_for_log;
 }
 
-size_t kap_input_held(const struct kap_input *in)
+size_t kap_input_bytes(const struct kap_input *in)
 {
     return kap_line_batch_bytes(&in->batch);
 }
@@ -521,17 +521,17 @@ size_t kap_input_held(const struct kap_input *in)
 enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error *err)
 {
     static const struct kap_write from_outside = { .is_own = false };
-    const enum kap_status st = kap_line_end_pieces((*in)->parser, err);
-    return parsed(*in, st, &from_outside, in, n);
+    const enum kap_status st = kap_line_end_chunks((*in)->parser, err);
+    return finish_input(*in, st, &from_outside, in, n);
 }
 
-static bool full(const struct kap_input *in, uint64_t workers)
+static bool must_wait(const struct kap_input *in, uint64_t workers)
 {
     const struct kap_engine *e = in->engine;
     const size_t limit = e->limits.queue_bytes;
-    if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
+    if (e->backpressure && atomic_load_explicit(e->backpressure, memory_order_relaxed))
         return true;
-    if (e->holds.is_full && in->db->holds)
+    if (e->buffers.is_full && in->db->nbuffered)
         return true;
     for (unsigned i = 0; i < e->nworkers; i++)
         if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= limit)
@@ -539,20 +539,20 @@ static bool full(const struct kap_input *in, uint64_t workers)
     return false;
 }
 
-void kap_engine_set_brake(struct kap_engine *e, const atomic_uint *brake)
+void kap_engine_set_backpressure(struct kap_engine *e, const atomic_uint *backpressure)
 {
-    e->brake = brake;
+    e->backpressure = backpressure;
 }
 
 /* Wakes those who wait for room, when a worker has worked off half of what it may hold. */
-void kap_input_wake(struct kap_engine *e, const struct kap_worker *w)
+void kap_input_wake_writers(struct kap_engine *e, const struct kap_worker *w)
 {
     if (atomic_load(&e->nwaiters) && atomic_load(&w->queued_bytes) <= e->limits.queue_bytes / 2 &&
-        !(e->brake && atomic_load(e->brake)))
-        kap_engine_room(e);
+        !(e->backpressure && atomic_load(e->backpressure)))
+        kap_engine_wake_writers(e);
 }
 
-void kap_engine_room(struct kap_engine *e)
+void kap_engine_wake_writers(struct kap_engine *e)
 {
     kap_lock(&e->waiters_lock);
     struct kap_waiter *list = e->waiters;
@@ -569,7 +569,7 @@ void kap_engine_room(struct kap_engine *e)
 
 /* Registers first and looks again after, so that room made in between is not missed. False: there is room
  * now. */
-static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
+static bool register_waiter(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
 {
     struct kap_engine *e = in->engine;
     if (!wake)
@@ -580,7 +580,7 @@ static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*w
     waiter->next = e->waiters;
     e->waiters = waiter;
     atomic_fetch_add(&e->nwaiters, 1);
-    const bool waits = full(in, workers);
+    const bool waits = must_wait(in, workers);
     if (!waits) {
         e->waiters = waiter->next;
         atomic_fetch_sub(&e->nwaiters, 1);
@@ -608,17 +608,17 @@ bool kap_engine_cancel_wait(struct kap_engine *e, const void *ctx)
     return waited;
 }
 
-static bool has_room(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
+static bool check_capacity(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
 {
-    if (!full(in, workers))
+    if (!must_wait(in, workers))
         return true;
     atomic_fetch_add(&in->engine->waits, 1);
-    return !wait_for_room(in, workers, wake, ctx);
+    return !register_waiter(in, workers, wake, ctx);
 }
 
-bool kap_engine_has_room(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx)
+bool kap_engine_has_capacity(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
-    return in->batch.n == 0 || !has_readers(in->db) || has_room(in, atomic_load(&in->db->workers), wake, ctx);
+    return in->batch.n == 0 || !has_readers(in->db) || check_capacity(in, atomic_load(&in->db->workers), wake, ctx);
 }
 
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns)
@@ -639,22 +639,22 @@ void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struc
 static void write_to_log(struct kap_input *in, bool is_read)
 {
     struct kap_engine *e = in->engine;
-    const bool is_held = atomic_load(&in->db->holds) > 0;
+    const bool is_buffered = atomic_load(&in->db->nbuffered) > 0;
     const int64_t time_ns = in->at.position_ns || !in->is_logged ? in->at.position_ns : kap_clock_wall(e->clock);
     in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
     if (in->at.position_ns) /* An entry that this member had missed comes after its own ones, also for held input. */
         in->at.position_ns = in->logged_ns;
     atomic_store_explicit(&in->db->logged_ns, in->logged_ns, memory_order_relaxed);
-    const bool is_in_log = in->is_logged &&
-                           e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_held, is_held, in->bookmark);
-    if (is_held)
+    const bool is_in_log = in->is_logged && e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_buffered,
+                                                       is_buffered, in->bookmark);
+    if (is_buffered)
         kap_buffered_input_add_entry(in, is_in_log);
 }
 
-static void send(struct kap_input *in, uint64_t workers)
+static void send_to_workers(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
-    if (in->loop)
+    if (in->is_loopback)
         atomic_fetch_add(&e->loop_bytes, in->bytes);
     atomic_store(&in->refs, (unsigned)__builtin_popcountll(workers));
     atomic_fetch_add(&e->inflight, 1);
@@ -671,7 +671,7 @@ static void send(struct kap_input *in, uint64_t workers)
 }
 
 /* The workers are chosen under the lock, so a task that catches up gets each entry either from its hold or from its worker. */
-static void pass_on(struct kap_input *in)
+static void dispatch_input(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
     uint64_t workers = 0;
@@ -680,7 +680,7 @@ static void pass_on(struct kap_input *in)
         workers = atomic_load(&in->db->workers);
         write_to_log(in, workers != 0);
         if (workers)
-            send(in, workers);
+            send_to_workers(in, workers);
         kap_unlock(&e->order_lock);
     } else if (in->bookmark.n && in->is_logged) {
         (void)e->log.add(e->log.ctx, 0, &in->batch, false, false, in->bookmark);
@@ -692,7 +692,7 @@ static void pass_on(struct kap_input *in)
 void kap_input_apply(struct kap_input *in)
 {
     count_input(in);
-    pass_on(in);
+    dispatch_input(in);
 }
 
 void kap_input_apply_alone(struct kap_input *in)
@@ -703,13 +703,13 @@ void kap_input_apply_alone(struct kap_input *in)
 
 bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
-    if (!kap_engine_has_room(e, in, wake, ctx))
+    if (!kap_engine_has_capacity(e, in, wake, ctx))
         return false;
-    pass_on(in);
+    dispatch_input(in);
     return true;
 }
 
-static void post(void *ctx)
+static void post_semaphore(void *ctx)
 {
     sem_post((sem_t *)ctx);
 }
@@ -721,17 +721,17 @@ enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w
     const enum kap_status st = kap_engine_parse(e, w, &in, &points, err);
     if (!in)
         return st;
-    sem_t room;
-    sem_init(&room, 0, 0);
-    while (!kap_engine_submit(e, in, post, &room))
-        kap_sem_wait(&room);
-    sem_destroy(&room);
+    sem_t woken;
+    sem_init(&woken, 0, 0);
+    while (!kap_engine_submit(e, in, post_semaphore, &woken))
+        kap_sem_wait(&woken);
+    sem_destroy(&woken);
     if (n)
         *n = points;
     return st;
 }
 
-enum kap_status kap_engine_loop(struct kap_engine *e, const struct kap_point *p, struct kap_error *err)
+enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_point *p, struct kap_error *err)
 {
     if (atomic_load(&e->loop_bytes) >= e->limits.loop_bytes)
         return kap_fail(err, KAP_ELIMIT, "too many looped points are waiting (%zu bytes)", e->limits.loop_bytes);
@@ -749,26 +749,26 @@ enum kap_status kap_engine_loop(struct kap_engine *e, const struct kap_point *p,
         kap_input_free(in);
         return KAP_OK;
     }
-    in->loop = true;
-    pass_on(in);
+    in->is_loopback = true;
+    dispatch_input(in);
     return KAP_OK;
 }
 
 /* ---- series that have left the cache ---- */
 
-struct forget {
+struct eviction {
     struct kap_engine *engine;
     struct kap_series *list;
     _Atomic unsigned refs;
-    struct forget_msg {
+    struct eviction_msg {
         struct kap_msg msg;
-        struct forget *of;
+        struct eviction *eviction;
     } msgs[];
 };
 
-static void run_forget(struct kap_worker *w, struct kap_msg *m)
+static void run_eviction(struct kap_worker *w, struct kap_msg *m)
 {
-    struct forget *f = ((struct forget_msg *)(void *)m)->of;
+    struct eviction *f = ((struct eviction_msg *)(void *)m)->eviction;
     for (const struct kap_series *s = f->list; s; s = s->retired)
         kap_worker_forget_series(w, s->id);
     if (atomic_fetch_sub(&f->refs, 1) != 1)
@@ -781,16 +781,16 @@ static void run_forget(struct kap_worker *w, struct kap_msg *m)
     kap_free(f);
 }
 
-void kap_input_series_retired(void *ctx, struct kap_series *list)
+void kap_input_on_series_retired(void *ctx, struct kap_series *list)
 {
     struct kap_engine *e = (struct kap_engine *)ctx;
     const unsigned n = e->nworkers;
-    struct forget *f = (struct forget *)kap_calloc(1, sizeof *f + n * sizeof *f->msgs);
+    struct eviction *f = (struct eviction *)kap_calloc(1, sizeof *f + n * sizeof *f->msgs);
     f->engine = e;
     f->list = list;
     atomic_init(&f->refs, n);
     for (unsigned i = 0; i < n; i++) {
-        f->msgs[i] = (struct forget_msg){ { .run = run_forget }, f };
+        f->msgs[i] = (struct eviction_msg){ { .run = run_eviction }, f };
     }
     for (unsigned i = 0; i < n; i++)
         kap_worker_send(&e->workers[i], &f->msgs[i].msg);

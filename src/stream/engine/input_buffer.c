@@ -7,7 +7,7 @@
 
 /* ---- sets of measurements ---- */
 
-static struct kap_str key_of(const struct kap_measurement *m)
+static struct kap_str make_key(const struct kap_measurement *m)
 {
     return kap_strn((const char *)m, sizeof *m);
 }
@@ -15,7 +15,7 @@ static struct kap_str key_of(const struct kap_measurement *m)
 void kap_measurements_add(struct kap_map *set, const struct kap_input_buffer *h, int times)
 {
     for (size_t i = 0; i < h->n; i++) {
-        const struct kap_str key = key_of(&h->measurements[i]);
+        const struct kap_str key = make_key(&h->measurements[i]);
         const intptr_t count = (intptr_t)kap_map_get(set, key) + times;
         if (count)
             (void)kap_map_put(set, key, (void *)count);
@@ -26,7 +26,7 @@ void kap_measurements_add(struct kap_map *set, const struct kap_input_buffer *h,
 
 bool kap_measurements_contain(const struct kap_map *set, struct kap_measurement m)
 {
-    return kap_map_get(set, key_of(&m)) || kap_map_get(set, key_of(&(struct kap_measurement){ m.db, NULL }));
+    return kap_map_get(set, make_key(&m)) || kap_map_get(set, make_key(&(struct kap_measurement){ m.db, NULL }));
 }
 
 /* ---- kept entries ---- */
@@ -58,41 +58,41 @@ static void drop_unneeded(struct kap_input_buffers *all)
 
 static void apply_limit(struct kap_engine *e)
 {
-    struct kap_input_buffers *all = &e->holds;
-    if (all->bytes > e->limits.held_bytes)
+    struct kap_input_buffers *all = &e->buffers;
+    if (all->bytes > e->limits.buffered_bytes)
         drop_unneeded(all);
-    while (all->n && all->brakes == 0 && all->bytes > e->limits.held_bytes) {
+    while (all->n && all->nbackpressure == 0 && all->bytes > e->limits.buffered_bytes) {
         all->lost_ns = all->kept[all->first].at.position_ns;
         drop_oldest(all);
     }
-    all->is_full = all->bytes > e->limits.held_bytes;
+    all->is_full = all->bytes > e->limits.buffered_bytes;
 }
 
-static void pack_held_points(const struct kap_input *in, struct kap_kept_entry *to)
+static void pack_buffered_points(const struct kap_input *in, struct kap_kept_entry *to)
 {
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     KAP_AUTO_FREE struct kap_line_point *points = KAP_ARRAY(struct kap_line_point, in->batch.n);
-    struct kap_line_batch held = in->batch;
-    held.points = points;
-    held.n = 0;
+    struct kap_line_batch buffered = in->batch;
+    buffered.points = points;
+    buffered.n = 0;
     for (const struct kap_line_point *p = in->batch.points; p < in->batch.points + in->batch.n; p++)
-        if (kap_measurements_contain(in->engine->holds.measurements,
+        if (kap_measurements_contain(in->engine->buffers.measurements,
                                      (struct kap_measurement){ in->db, p->series->family->name }))
-            points[held.n++] = *p;
-    if (held.n == 0)
+            points[buffered.n++] = *p;
+    if (buffered.n == 0)
         return;
-    kap_packed_write(&held, &packed);
+    kap_packed_write(&buffered, &packed);
     to->points = memcpy(kap_alloc(packed.n), packed.p, packed.n);
     to->bytes = packed.n;
 }
 
 void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log)
 {
-    struct kap_input_buffers *all = &in->engine->holds;
+    struct kap_input_buffers *all = &in->engine->buffers;
     struct kap_kept_entry entry = { .at = in->at, .source = &in->db->source };
     entry.at.position_ns = in->logged_ns;
     if (!is_in_log)
-        pack_held_points(in, &entry);
+        pack_buffered_points(in, &entry);
     const bool has_usual_time = !in->at.is_resubmitted &&
                                 in->at.clock_ns == (all->are_positions_times ? in->logged_ns : 0);
     if (is_in_log ? has_usual_time : !entry.points)
@@ -105,7 +105,7 @@ void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log)
 
 bool kap_buffered_input_find_entry(struct kap_engine *e, int64_t after_ns, int64_t until_ns, struct kap_kept_entry *ret)
 {
-    const struct kap_input_buffers *all = &e->holds;
+    const struct kap_input_buffers *all = &e->buffers;
     kap_lock(&e->order_lock);
     size_t low = all->first;
     for (size_t high = all->n; low < high;) {
@@ -127,23 +127,23 @@ bool kap_buffered_input_find_entry(struct kap_engine *e, int64_t after_ns, int64
 int64_t kap_buffered_input_lost_position(struct kap_engine *e)
 {
     const int64_t in_log_ns = e->log.lost_position ? e->log.lost_position(e->log.ctx) : 0;
-    return KAP_MAX(in_log_ns, atomic_load(&e->holds.lost_ns));
+    return KAP_MAX(in_log_ns, atomic_load(&e->buffers.lost_ns));
 }
 
 /* ---- holds ---- */
 
 /* Under the lock. */
-static void count_hold(const struct kap_input_buffer *h, int times)
+static void count_measurements(const struct kap_input_buffer *h, int times)
 {
-    kap_measurements_add(h->engine->holds.measurements, h, times);
+    kap_measurements_add(h->engine->buffers.measurements, h, times);
     for (size_t i = 0; i < h->n; i++)
-        h->measurements[i].db->holds += times;
+        h->measurements[i].db->nbuffered += times;
 }
 
-static struct kap_input_buffer *add_hold(struct kap_input_buffer model)
+static struct kap_input_buffer *add_buffer(struct kap_input_buffer model)
 {
     struct kap_engine *e = model.engine;
-    struct kap_input_buffers *all = &e->holds;
+    struct kap_input_buffers *all = &e->buffers;
     struct kap_input_buffer *h = KAP_NEW(struct kap_input_buffer);
     *h = model;
     kap_lock(&e->order_lock);
@@ -156,52 +156,52 @@ static struct kap_input_buffer *add_hold(struct kap_input_buffer model)
     else
         all->are_positions_times = kap_engine_is_ordered(e);
     all->list = h;
-    all->brakes += h->brakes;
-    count_hold(h, 1);
+    all->nbackpressure += h->has_backpressure;
+    count_measurements(h, 1);
     kap_unlock(&e->order_lock);
     return h;
 }
 
-static struct kap_input_buffer *hold_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
-                                               const struct kap_worker *running_on)
+static struct kap_input_buffer *buffer_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                                                 const struct kap_worker *running_on)
 {
     struct kap_input_buffer model = { e, .position_ns = KAP_INPUT_BUFFER_NOW, .running_on = running_on, .n = n };
-    model.is_of_reload = model.brakes = running_on != NULL;
+    model.is_of_reload = model.has_backpressure = running_on != NULL;
     model.measurements = KAP_ARRAY(struct kap_measurement, n + 1);
     for (size_t i = 0; i < n; i++)
         model.measurements[i].db = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, false);
-    return add_hold(model);
+    return add_buffer(model);
 }
 
 struct kap_input_buffer *kap_engine_buffer_input(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n)
 {
-    return hold_databases(e, dbrps, n, NULL);
+    return buffer_databases(e, dbrps, n, NULL);
 }
 
 struct kap_input_buffer *kap_engine_buffer_input_after(struct kap_engine *e, struct kap_str id,
                                                        const struct kap_dbrp *dbrps, size_t n)
 {
     (void)kap_engine_await_task(e, id, INT64_MAX);
-    const struct kap_worker *w = kap_task_worker(e, id);
+    const struct kap_worker *w = kap_task_find_worker(e, id);
     if (!w)
         return NULL;
-    struct kap_input_buffer *h = hold_databases(e, dbrps, n, w);
+    struct kap_input_buffer *h = buffer_databases(e, dbrps, n, w);
     kap_lock(&e->tasks_lock);
     struct kap_task *t = kap_map_get(e->tasks, id);
     if (t)
-        t->hold_after = h;
+        t->reload_buffer = h;
     kap_unlock(&e->tasks_lock);
     return h;
 }
 
 struct kap_input_buffer *kap_input_buffer_for_task(struct kap_engine *e, const struct kap_task *t, int64_t position_ns)
 {
-    struct kap_input_buffer model = { e, .position_ns = position_ns, .brakes = true };
+    struct kap_input_buffer model = { e, .position_ns = position_ns, .has_backpressure = true };
     model.measurements = KAP_ARRAY(struct kap_measurement, t->ningress_dbs * t->nbranches + 1);
     for (size_t i = 0; i < t->ningress_dbs; i++)
         for (size_t k = 0; k < t->nbranches; k++)
             model.measurements[model.n++] = (struct kap_measurement){ t->ingress_dbs[i], t->branches[k]->key.name };
-    return add_hold(model);
+    return add_buffer(model);
 }
 
 void kap_input_buffer_select(struct kap_input_buffer *h, const struct kap_buffered_input_measurement *v, size_t n)
@@ -214,8 +214,8 @@ void kap_input_buffer_select(struct kap_input_buffer *h, const struct kap_buffer
     const struct kap_input_buffer former = *h;
     h->measurements = selected;
     h->n = n;
-    count_hold(h, 1);
-    count_hold(&former, -1);
+    count_measurements(h, 1);
+    count_measurements(&former, -1);
     kap_unlock(&h->engine->order_lock);
     kap_free(former.measurements);
 }
@@ -231,16 +231,16 @@ void kap_input_buffer_begin(struct kap_input_buffer *h, const struct kap_worker 
     kap_unlock(&e->order_lock);
 }
 
-void kap_input_buffer_release_brake(struct kap_input_buffer *h)
+void kap_input_buffer_unblock_writers(struct kap_input_buffer *h)
 {
     struct kap_engine *e = h->engine;
     kap_lock(&e->order_lock);
-    e->holds.brakes -= h->brakes;
-    h->brakes = false;
+    e->buffers.nbackpressure -= h->has_backpressure;
+    h->has_backpressure = false;
     h->running_on = NULL;
     apply_limit(e);
     kap_unlock(&e->order_lock);
-    kap_engine_room(e);
+    kap_engine_wake_writers(e);
 }
 
 void kap_input_buffer_free(struct kap_input_buffer *h)
@@ -251,11 +251,11 @@ void kap_input_buffer_free(struct kap_input_buffer *h)
     *h->link = h->next;
     if (h->next)
         h->next->link = h->link;
-    count_hold(h, -1);
-    drop_unneeded(&h->engine->holds);
+    count_measurements(h, -1);
+    drop_unneeded(&h->engine->buffers);
     kap_unlock(&h->engine->order_lock);
-    if (h->brakes)
-        kap_input_buffer_release_brake(h);
+    if (h->has_backpressure)
+        kap_input_buffer_unblock_writers(h);
     kap_free(h->measurements);
     kap_free(h);
 }
@@ -285,23 +285,24 @@ static void add_key(void *set, const struct kap_point *p)
     kap_point_set_add(set, kap_point_key(p));
 }
 
-void kap_input_buffer_keys(const struct kap_input_buffer *h, struct kap_point_set *to)
+void kap_input_buffer_collect_keys(const struct kap_input_buffer *h, struct kap_point_set *to)
 {
     kap_past_input_each_point(h, h->position_ns, kap_engine_position(h->engine), add_key, to);
 }
 
-bool kap_input_buffer_complete(const struct kap_buffered_input *held)
+bool kap_input_buffer_is_complete(const struct kap_buffered_input *buffered)
 {
-    const struct kap_input_buffer *h = held->hold;
+    const struct kap_input_buffer *h = buffered->buffer;
     return !kap_input_buffer_has_input(h) ||
-           kap_buffered_input_lost_position(h->engine) <= KAP_MAX(h->position_ns, held->after_ns);
+           kap_buffered_input_lost_position(h->engine) <= KAP_MAX(h->position_ns, buffered->after_ns);
 }
 
 /* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
-int64_t kap_buffered_input_complete_after(const struct kap_task *t, const struct kap_buffered_input *held)
+int64_t kap_buffered_input_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered)
 {
-    if (!held->hold || held->read)
+    if (!buffered->buffer || buffered->backfilled)
         return 0;
-    const int64_t after_ns = held->hold->is_of_reload ? held->hold->began_ns : kap_recovery_complete_after(t, held);
-    return after_ns && kap_input_buffer_complete(held) ? after_ns : 0;
+    const int64_t after_ns = buffered->buffer->is_of_reload ? buffered->buffer->began_ns
+                                                            : kap_recovery_complete_after(t, buffered);
+    return after_ns && kap_input_buffer_is_complete(buffered) ? after_ns : 0;
 }

@@ -4,7 +4,7 @@
 
 #include "stream/engine/engine.h"
 
-/* In place of kap_input_piece(): see kap_line_read_message(). */
+/* In place of kap_input_add_piece(): see kap_line_read_message(). */
 void kap_input_add_message(struct kap_input *in, struct kap_str text, int64_t time_ns);
 
 /* The next two are for input that was parsed with kap_write.is_ordered. */

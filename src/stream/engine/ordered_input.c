@@ -12,20 +12,20 @@ int64_t kap_engine_now(const struct kap_engine *e)
     return kap_engine_is_ordered(e) ? kap_clock_mono(e->clock) + e->ahead_ns : kap_clock_wall(e->clock);
 }
 
-static int64_t wall_for_nodes(void *engine)
+static int64_t read_node_wall_clock(void *engine)
 {
     const int64_t pinned_ns = kap_pinned_time();
     return pinned_ns ? pinned_ns : kap_engine_now(engine);
 }
 
-static int64_t mono_for_nodes(void *engine)
+static int64_t read_node_mono_clock(void *engine)
 {
     return kap_clock_mono(((const struct kap_engine *)engine)->clock);
 }
 
 const struct kap_clock *kap_engine_clock(struct kap_engine *e)
 {
-    e->node_clock = (struct kap_clock){ wall_for_nodes, mono_for_nodes, e };
+    e->node_clock = (struct kap_clock){ read_node_wall_clock, read_node_mono_clock, e };
     return &e->node_clock;
 }
 
@@ -49,10 +49,10 @@ static void send_tick(struct kap_worker *w, const struct kap_entry_time *at)
     kap_worker_send(w, &t->msg);
 }
 
-void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx)
+void kap_engine_begin_ordered_input(struct kap_engine *e, void (*tick)(void *ctx), void *ctx)
 {
-    if (!e->tick) {
-        e->tick = tick;
+    if (!e->request_tick) {
+        e->request_tick = tick;
         e->tick_ctx = ctx;
     }
     e->ahead_ns = kap_engine_wall_ahead(e);
@@ -67,7 +67,7 @@ void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void 
     kap_unlock(&e->tasks_lock);
 }
 
-void kap_engine_end_order(struct kap_engine *e)
+void kap_engine_end_ordered_input(struct kap_engine *e)
 {
     e->is_ordered = false;
     for (unsigned i = 0; i < e->nworkers; i++) /* They may be waiting for a tick. */
@@ -114,14 +114,14 @@ static void fire_due_timers(struct kap_worker *w, void *firing)
 {
     const struct firing *f = firing;
     struct kap_task *t;
-    while ((t = kap_worker_task(w, f->task, 0)) && kap_instance_next_timer(t->instance) &&
+    while ((t = kap_worker_find_task(w, f->task, 0)) && kap_instance_next_timer(t->instance) &&
            kap_instance_next_timer(t->instance) <= f->until_ns)
         kap_worker_fire_timer(w, t, f->until_ns);
 }
 
 void kap_engine_fire_before_rows(struct kap_engine *e, struct kap_str task, int64_t query_ns)
 {
-    struct kap_worker *w = kap_engine_is_ordered(e) ? kap_task_worker(e, task) : NULL;
+    struct kap_worker *w = kap_engine_is_ordered(e) ? kap_task_find_worker(e, task) : NULL;
     const int64_t now_ns = kap_engine_now(e);
     if (w)
         kap_worker_call(w, fire_due_timers, &(struct firing){ task, KAP_MIN(query_ns, now_ns) });

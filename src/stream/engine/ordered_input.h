@@ -20,16 +20,16 @@ struct kap_entry_time {
 /* The clock for nodes: the cluster's while the engine is ordered, else that of its options. */
 const struct kap_clock *kap_engine_clock(struct kap_engine *e);
 
-/* `tick` is called on workers, and must not wait. It may still be called shortly after kap_engine_end_order(). */
-void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx);
-void kap_engine_end_order(struct kap_engine *e);
+/* `tick` is called on workers, and must not wait. It may still be called shortly after kap_engine_end_ordered_input(). */
+void kap_engine_begin_ordered_input(struct kap_engine *e, void (*tick)(void *ctx), void *ctx);
+void kap_engine_end_ordered_input(struct kap_engine *e);
 bool kap_engine_is_ordered(const struct kap_engine *e); /* also on workers */
 
 /* For input that was parsed with kap_write.is_ordered. The caller may remove points from the batch. */
 bool kap_input_is_ordered(const struct kap_input *in);
 struct kap_line_batch *kap_input_points(struct kap_input *in);
 
-/* Takes the input, whether or not there is room: see kap_engine_has_room(). NULL: the entry is a tick. */
+/* Takes the input, whether or not there is room: see kap_engine_has_capacity(). NULL: the entry is a tick. */
 void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at);
 
 /* Rows of queries are no entries, and would pass the ticks that a leader holds: a `deadman` would then find intervals without rows.

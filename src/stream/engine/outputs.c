@@ -13,7 +13,7 @@ struct kap_outputs {
 
 struct output {
     struct kap_buf json;
-    bool ok;
+    bool is_valid;
 };
 
 struct kap_outputs *kap_outputs_new(void)
@@ -45,7 +45,7 @@ void kap_outputs_free(struct kap_outputs *o)
 }
 
 /* Task IDs hold no slash. */
-static struct kap_str key_of(struct kap_buf *b, struct kap_str task, struct kap_str endpoint)
+static struct kap_str make_key(struct kap_buf *b, struct kap_str task, struct kap_str endpoint)
 {
     kap_buf_add(b, task);
     kap_buf_addc(b, '/');
@@ -54,10 +54,10 @@ static struct kap_str key_of(struct kap_buf *b, struct kap_str task, struct kap_
 }
 
 void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint, struct kap_str json,
-                         bool ok)
+                         bool is_valid)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const struct kap_str key = key_of(&b, task, endpoint);
+    const struct kap_str key = make_key(&b, task, endpoint);
     kap_lock(&o->lock);
     struct output *out = kap_map_get(o->by_key, key);
     if (!out) {
@@ -65,18 +65,18 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
         kap_map_put(o->by_key, key, out);
     }
     kap_buf_reset(&out->json);
-    if (ok)
+    if (is_valid)
         kap_buf_add(&out->json, json);
-    out->ok = ok;
+    out->is_valid = is_valid;
     kap_unlock(&o->lock);
 }
 
 /* A worker may be held up for long, by an outbox that cannot be written or by its input. */
-#define PATIENCE_NS INT64_C(1000000000)
+#define REFRESH_WAIT_NS INT64_C(1000000000)
 
 struct refresh { /* may outlive the call that sends it */
     struct kap_msg msg;
-    bool done; /* under the worker's published_lock */
+    bool is_done; /* under the worker's published_lock */
     _Atomic unsigned refs;
     struct kap_str task;
     char id[];
@@ -90,7 +90,7 @@ static void refresh_unref(struct refresh *r)
 
 static void publish_task(struct kap_worker *w, struct kap_str id)
 {
-    const struct kap_task *t = kap_worker_task(w, id, 0);
+    const struct kap_task *t = kap_worker_find_task(w, id, 0);
     for (size_t i = 0; t && i < t->instance->n; i++) {
         struct kap_node *n = &t->instance->nodes[i];
         if (strcmp(n->gn->type->kind, "http_out") == 0)
@@ -98,12 +98,12 @@ static void publish_task(struct kap_worker *w, struct kap_str id)
     }
 }
 
-static void publish_now(struct kap_worker *w, struct kap_msg *m)
+static void run_refresh(struct kap_worker *w, struct kap_msg *m)
 {
     struct refresh *r = (struct refresh *)(void *)m;
     publish_task(w, r->task);
     kap_lock(&w->published_lock);
-    r->done = true;
+    r->is_done = true;
     pthread_cond_broadcast(&w->published);
     kap_unlock(&w->published_lock);
     refresh_unref(r);
@@ -114,22 +114,22 @@ static void send_refresh(struct kap_worker *w, struct kap_str task, struct refre
     struct refresh *r = *ret = kap_calloc(1, sizeof *r + task.n + 1);
     memcpy(r->id, task.p, task.n);
     r->task = kap_strn(r->id, task.n);
-    r->msg.run = publish_now;
+    r->msg.run = run_refresh;
     atomic_init(&r->refs, 2);
     kap_worker_send(w, &r->msg);
 }
 
 void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
 {
-    struct kap_worker *w = kap_task_worker(e, task);
+    struct kap_worker *w = kap_task_find_worker(e, task);
     struct refresh *r = NULL;
     if (!w)
         return;
-    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + PATIENCE_NS;
-    (void)kap_engine_await_task(e, task, PATIENCE_NS);
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + REFRESH_WAIT_NS;
+    (void)kap_engine_await_task(e, task, REFRESH_WAIT_NS);
     kap_lock(&w->published_lock);
     send_refresh(w, task, &r);
-    while (!r->done) {
+    while (!r->is_done) {
         const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
         if (left_ns <= 0)
             break;
@@ -142,7 +142,7 @@ void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
 void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const struct kap_str key = key_of(&b, task, endpoint);
+    const struct kap_str key = make_key(&b, task, endpoint);
     kap_lock(&o->lock);
     free_output(kap_map_del(o->by_key, key));
     kap_unlock(&o->lock);
@@ -152,12 +152,12 @@ enum kap_status kap_outputs_get(struct kap_outputs *o, struct kap_str task, stru
                                 struct kap_buf *out, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    const struct kap_str key = key_of(&b, task, endpoint);
+    const struct kap_str key = make_key(&b, task, endpoint);
     kap_lock(&o->lock);
     const struct output *found = kap_map_get(o->by_key, key);
-    if (found && found->ok)
+    if (found && found->is_valid)
         kap_buf_add(out, kap_buf_str(&found->json));
-    const bool missing = !found, bad = found && !found->ok;
+    const bool missing = !found, bad = found && !found->is_valid;
     kap_unlock(&o->lock);
     if (missing)
         return kap_fail(err, KAP_ENOTFOUND, "no output");

@@ -12,7 +12,7 @@ struct kap_outputs *kap_outputs_new(void);
 void kap_outputs_free(struct kap_outputs *o); /* NULL is fine */
 /* `ok` false: the result has no JSON form (a NaN); it is remembered that there is one. */
 void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint, struct kap_str json,
-                         bool ok);
+                         bool is_valid);
 /* Has the nodes of a task publish what came of all that was written before. Waits for its worker, a second at most: what is shown
  * then is older. Nothing happens where the task does
  * not execute. */

@@ -22,7 +22,7 @@ static const struct kap_source *find_source(void *input, const struct kap_logged
 {
     const struct kap_past_input *in = input;
     const struct kap_measurement m = { kap_ingress_db_get(in->engine, f->db, f->rp, true),
-                                       kap_series_name(in->engine->cache, f->name) };
+                                       kap_series_intern_name(in->engine->cache, f->name) };
     return m.db && kap_measurements_contain(in->measurements, m) ? &m.db->source : NULL;
 }
 
@@ -86,7 +86,7 @@ static void take_logged(struct kap_past_input *in, struct kap_past_entry *ret)
     in->has_logged = false;
     if (ret->at.position_ns == in->at.position_ns)
         ret->at = in->at;
-    else if (in->engine->holds.are_positions_times)
+    else if (in->engine->buffers.are_positions_times)
         ret->at.clock_ns = ret->at.position_ns;
 }
 
@@ -117,7 +117,7 @@ void kap_past_input_each_point(const struct kap_input_buffer *h, int64_t after_n
     struct kap_past_input *in = kap_past_input_open(h->engine, measurements, after_ns);
     while (kap_past_input_read(in, until_ns, &entry)) {
         for (size_t i = 0; i < entry.points.n; i++) {
-            struct kap_line_room room;
+            struct kap_line_field_buf room;
             struct kap_point p;
             kap_line_batch_point(&entry.points, i, &room, &p);
             fn(ctx, &p);

@@ -9,10 +9,11 @@
 #include "stream/runtime/point_set.h"
 #include "stream/runtime/lookback.h"
 
-#define RECENT_NS (2 * KAP_S)     /* a task that does not lag has stored the outputs of earlier points */
-#define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
+#define RECENT_NS (2 * KAP_S) /* a task that does not lag has stored the outputs of earlier points */
+#define BACKFILLED_REPLAY_NS \
+    (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
 /* Older points get no outputs, as their responses may be forgotten before the task asks for them. */
-#define MADE_UP_NS (KAP_RESPONSE_NS - KAP_MINUTE)
+#define OUTPUT_AGE_MAX_NS (KAP_RESPONSE_NS - KAP_MINUTE)
 
 struct kap_recovery {
     _Atomic unsigned refs;
@@ -86,16 +87,16 @@ void kap_recovery_unref(struct kap_recovery *r)
     kap_free(r);
 }
 
-int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *held)
+int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered)
 {
-    const struct kap_recovery *r = held->recovery;
-    if (!r || !held->complete_after_ns || !held->position_ns)
+    const struct kap_recovery *r = buffered->recovery;
+    if (!r || !buffered->complete_after_ns || !buffered->position_ns)
         return 0;
     for (size_t i = 0; i < t->ningress_dbs; i++)
         if (t->ingress_dbs[i]->has_statistics)
             return 0;
-    const int64_t skipped_ns = KAP_MAX(r->span.after_ns, held->skipped_ns);
-    return KAP_MAX(held->complete_after_ns, skipped_ns);
+    const int64_t skipped_ns = KAP_MAX(r->span.after_ns, buffered->skipped_ns);
+    return KAP_MAX(buffered->complete_after_ns, skipped_ns);
 }
 
 /* ---- the latest points ---- */
@@ -105,7 +106,7 @@ struct kap_recovered_series {
     struct kap_arena *arena;
 };
 
-static struct kap_str series_key(const struct kap_point *p, uint64_t *ret_key)
+static struct kap_str make_series_key(const struct kap_point *p, uint64_t *ret_key)
 {
     struct kap_point timeless = *p;
     timeless.time_ns = 0;
@@ -116,8 +117,8 @@ static struct kap_str series_key(const struct kap_point *p, uint64_t *ret_key)
 static void note_latest(void *series, const struct kap_point *p)
 {
     struct kap_recovered_series *s = series;
-    uint64_t room;
-    const struct kap_str key = series_key(p, &room);
+    uint64_t hash;
+    const struct kap_str key = make_series_key(p, &hash);
     int64_t *latest_ns = kap_map_get(s->latest_ns, key);
     if (!latest_ns) {
         latest_ns = KAP_ARENA_NEW(s->arena, int64_t);
@@ -139,7 +140,7 @@ int64_t kap_recovered_series_latest(void *series, const struct kap_point *p)
 {
     uint64_t key;
     const int64_t *latest_ns = kap_map_get(((const struct kap_recovered_series *)series)->latest_ns,
-                                           series_key(p, &key));
+                                           make_series_key(p, &key));
     return latest_ns ? *latest_ns : INT64_MIN;
 }
 
@@ -156,15 +157,15 @@ void kap_recovered_series_free(struct kap_recovered_series *s)
 
 void kap_lagging_task_plan_replay(struct kap_lagging_task *b)
 {
-    const struct kap_buffered_input *held = &b->held;
-    b->is_replaying = held->recovery && held->recovery->span.until_ns && held->position_ns;
+    const struct kap_buffered_input *buffered = &b->buffered;
+    b->is_replaying = buffered->recovery && buffered->recovery->span.until_ns && buffered->position_ns;
     if (!b->is_replaying)
         return;
-    const int64_t skipped_ns = KAP_MAX(held->recovery->span.after_ns, held->skipped_ns);
-    b->replay_after_ns = KAP_MAX(held->position_ns, skipped_ns);
-    if (held->read)
-        b->replay_after_ns = KAP_MAX(b->replay_after_ns, b->started_ns - READ_NS);
-    b->replay_until_ns = held->recovery->span.until_ns;
+    const int64_t skipped_ns = KAP_MAX(buffered->recovery->span.after_ns, buffered->skipped_ns);
+    b->replay_after_ns = KAP_MAX(buffered->position_ns, skipped_ns);
+    if (buffered->backfilled)
+        b->replay_after_ns = KAP_MAX(b->replay_after_ns, b->started_ns - BACKFILLED_REPLAY_NS);
+    b->replay_until_ns = buffered->recovery->span.until_ns;
 }
 
 void kap_lagging_task_report_gap(struct kap_lagging_task *b, const char *cause)
@@ -183,25 +184,25 @@ void kap_lagging_task_report_gap(struct kap_lagging_task *b, const char *cause)
 void kap_lagging_task_begin(struct kap_lagging_task *b)
 {
     struct kap_task *t = b->task;
-    const struct kap_recovery *r = b->held.recovery;
+    const struct kap_recovery *r = b->buffered.recovery;
     kap_worker_attach_task(t);
-    t->instance->overlaps = b->held.overlaps;
+    t->instance->overlaps_replicas = b->buffered.overlaps;
     if (b->is_replaying && b->replay_after_ns < r->span.deleted_ns)
         kap_lagging_task_report_gap(b, "the input log does not reach back to its checkpoint. Raise [input] size");
-    if (b->is_replaying && b->held.is_outdated && kap_graph_depends_on_past(t->instance->graph))
+    if (b->is_replaying && b->buffered.is_outdated && kap_graph_depends_on_past(t->instance->graph))
         kap_lagging_task_report_gap(b, "this member has no recent checkpoint of it");
     for (size_t i = 0; r && i < r->nmissed; i++)
         kap_worker_feed(t->worker, t, &r->missed[i]);
 }
 
-static enum kap_recovery_phase phase_at(const struct kap_lagging_task *b, int64_t position_ns)
+static enum kap_recovery_phase choose_phase(const struct kap_lagging_task *b, int64_t position_ns)
 {
-    const struct kap_buffered_input *held = &b->held;
+    const struct kap_buffered_input *buffered = &b->buffered;
     const int64_t age_ns = b->replay_until_ns - position_ns;
-    const bool are_outputs_known = held->outputs_known_ns && position_ns >= held->outputs_known_ns;
-    if (age_ns >= MADE_UP_NS || position_ns <= held->outputs_stored_ns)
+    const bool are_outputs_known = buffered->outputs_known_ns && position_ns >= buffered->outputs_known_ns;
+    if (age_ns >= OUTPUT_AGE_MAX_NS || position_ns <= buffered->outputs_stored_ns)
         return KAP_RECOVERY_OLD;
-    if (are_outputs_known || age_ns < (held->recovery->span.has_moved ? KAP_MOVE_NS : 0))
+    if (are_outputs_known || age_ns < (buffered->recovery->span.has_moved ? KAP_MOVE_NS : 0))
         return b->task->instance->replay.has_gap ? KAP_RECOVERY_RECENT : KAP_RECOVERY_MOVED;
     return age_ns < RECENT_NS ? KAP_RECOVERY_RECENT : KAP_RECOVERY_EARLIER;
 }
@@ -220,7 +221,7 @@ static void replay_timers(const struct kap_lagging_task *b, int64_t until_ns)
         const int64_t at_ns = kap_instance_next_timer(t->instance);
         if (!at_ns || at_ns > KAP_MIN(until_ns, b->started_ns))
             return;
-        kap_instance_set_recovery(t->instance, phase_at(b, at_ns), false);
+        kap_instance_set_recovery(t->instance, choose_phase(b, at_ns), false);
         kap_worker_fire_timer(t->worker, t, at_ns);
         end_phase(t);
     }
@@ -246,16 +247,16 @@ static void replay_point(const struct kap_lagging_task *b, int64_t position_ns, 
         return;
     /* The input log has the position of an entry, and not its time. It notes a gap where they differ. */
     t->instance->replay.position_ns = position_ns;
-    t->instance->replay.is_entry_time = b->held.complete_after_ns && position_ns > b->held.complete_after_ns;
-    kap_instance_set_recovery(t->instance, phase_at(b, position_ns), is_overtaken);
+    t->instance->replay.is_entry_time = b->buffered.complete_after_ns && position_ns > b->buffered.complete_after_ns;
+    kap_instance_set_recovery(t->instance, choose_phase(b, position_ns), is_overtaken);
     kap_worker_feed(t->worker, t, one);
     end_phase(t);
 }
 
 /* In a cluster the task gets each point at the time of its entry, and its timers fire between the same points as those of
  * the other replicas. */
-static void feed_held_point(struct kap_lagging_task *b, const struct kap_entry_time *at,
-                            const struct kap_line_batch *one)
+static void feed_buffered_point(struct kap_lagging_task *b, const struct kap_entry_time *at,
+                                const struct kap_line_batch *one)
 {
     struct kap_task *t = b->task;
     kap_lagging_task_fire_timers(b, at->clock_ns);
@@ -264,12 +265,12 @@ static void feed_held_point(struct kap_lagging_task *b, const struct kap_entry_t
     kap_pin_entry(0, false);
 }
 
-static bool was_read(const struct kap_point_set *read, const struct kap_line_batch *points, size_t i)
+static bool is_backfilled(const struct kap_point_set *backfilled, const struct kap_line_batch *points, size_t i)
 {
-    struct kap_line_room room;
+    struct kap_line_field_buf room;
     struct kap_point p;
     kap_line_batch_point(points, i, &room, &p);
-    return kap_point_set_has(read, kap_point_key(&p));
+    return kap_point_set_has(backfilled, kap_point_key(&p));
 }
 
 void kap_lagging_task_feed_point(struct kap_lagging_task *b, const struct kap_past_entry *entry, size_t i,
@@ -278,13 +279,13 @@ void kap_lagging_task_feed_point(struct kap_lagging_task *b, const struct kap_pa
     const int64_t position_ns = entry->at.position_ns;
     const bool is_replayed = position_ns <= b->replay_until_ns;
     if (position_ns <= (is_replayed ? b->replay_after_ns : b->live_after_ns) ||
-        (b->held.read && was_read(b->held.read, &entry->points, i)))
+        (b->buffered.backfilled && is_backfilled(b->buffered.backfilled, &entry->points, i)))
         return;
     struct kap_line_batch one = entry->points;
     one.points += i;
     one.n = 1;
     if (!is_replayed)
-        feed_held_point(b, &entry->at, &one);
-    else if (entry->is_read || !b->held.recovery->span.only_read)
+        feed_buffered_point(b, &entry->at, &one);
+    else if (entry->is_read || !b->buffered.recovery->span.only_read)
         replay_point(b, position_ns, &one, is_overtaken);
 }

@@ -34,8 +34,8 @@ struct kap_engine_log { /* see inputs/log/log.h */
     void *ctx;
     /* These must not wait for the disk. `add` is called with a lock of the engine held. It returns whether a hold can rely on the log
      * for these points. */
-    bool (*wants)(void *ctx, bool is_held);
-    bool (*add)(void *ctx, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_held,
+    bool (*is_accepting)(void *ctx, bool is_buffered);
+    bool (*add)(void *ctx, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_buffered,
                 struct kap_str bookmark);
     void (*leave_out)(void *ctx, size_t points);
     int64_t (*lost_position)(void *ctx); /* of the latest entry that is gone although `add` has returned true */

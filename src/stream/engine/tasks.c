@@ -9,9 +9,9 @@
 
 #include <time.h>
 
-enum { STEADY = 12 }; /* number of pauses that show a regular interval */
+enum { STEADY_PAUSES = 12 }; /* number of pauses that show a regular interval */
 
-static enum kap_status no_task(struct kap_str id, struct kap_error *err)
+static enum kap_status fail_no_task(struct kap_str id, struct kap_error *err)
 {
     return kap_fail(err, KAP_ENOTFOUND, "task %.*s is not executing", KAP_STR_ARG(id));
 }
@@ -28,7 +28,7 @@ static struct kap_str dup_str(struct kap_str s)
 
 bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
 {
-    if (t->all_names)
+    if (t->reads_all_names)
         return true;
     for (size_t i = 0; i < t->nbranches; i++)
         if (t->branches[i]->key.name == measurement)
@@ -38,34 +38,34 @@ bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
 
 /* Counters only ever come behind the ones that are there, so that the first nbases are those seen at the
  * start. */
-static void set_bases(struct kap_engine *e, struct kap_task *t)
+static void record_start_counts(struct kap_engine *e, struct kap_task *t)
 {
     size_t cap = 0;
     kap_lock(&e->ingress_lock);
     for (size_t i = 0; i < t->ningress_dbs; i++) {
         size_t n = 0;
-        const size_t at = t->nbases++;
-        KAP_GROW(t->bases, cap, t->nbases);
+        const size_t at = t->nstart_counts++;
+        KAP_GROW(t->start_counts, cap, t->nstart_counts);
         for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
             if (!kap_task_reads(t, in->name))
                 continue;
-            KAP_GROW(t->bases, cap, t->nbases + 1);
-            t->bases[t->nbases++] = atomic_load(&in->points);
+            KAP_GROW(t->start_counts, cap, t->nstart_counts + 1);
+            t->start_counts[t->nstart_counts++] = atomic_load(&in->points);
             n++;
         }
-        t->bases[at] = (int64_t)n; /* how many follow for this db */
+        t->start_counts[at] = (int64_t)n; /* how many follow for this db */
     }
     kap_unlock(&e->ingress_lock);
-    if (t->nbases)
-        t->bases = kap_realloc(t->bases, t->nbases * sizeof *t->bases);
+    if (t->nstart_counts)
+        t->start_counts = kap_realloc(t->start_counts, t->nstart_counts * sizeof *t->start_counts);
 }
 
 /* `st` gets the time  of the latest input. */
-static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
+static int64_t count_arrivals(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
 {
     int64_t sum = 0, per_second = 0;
     double per_minute = 0;
-    const int64_t *base = t->bases;
+    const int64_t *base = t->start_counts;
     const int64_t now_ns = kap_clock_wall(e->clock);
     kap_lock(&e->ingress_lock);
     for (size_t i = 0; i < t->ningress_dbs; i++) {
@@ -80,26 +80,26 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
             const int64_t latest_ns = atomic_load(&in->second) * INT64_C(1000000000);
             if (latest_ns >= st->latest_ns) {
                 st->latest_ns = latest_ns;
-                st->is_steady = atomic_load(&in->npauses) >= STEADY;
+                st->is_steady = atomic_load(&in->npauses) >= STEADY_PAUSES;
                 st->pause_ns = atomic_load(&in->pauses[st->is_steady]) * INT64_C(1000000000);
             }
         }
     }
     kap_unlock(&e->ingress_lock);
     st->throughput = (double)per_second;
-    st->points_a_minute = per_minute;
+    st->points_per_minute = per_minute;
     return sum;
 }
 
 /* For a stats node at the root, on the task's worker. */
-static int64_t entered(void *ctx)
+static int64_t get_root_points(void *ctx)
 {
-    return ((const struct kap_task *)ctx)->entered;
+    return ((const struct kap_task *)ctx)->root_points;
 }
 
-static void show_root(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
+static void fill_root_stats(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
 {
-    const int64_t n = came_in(e, t, st);
+    const int64_t n = count_arrivals(e, t, st);
     for (size_t i = 0; i < t->nbranches; i++) {
         const struct kap_graph_node *from = t->branches[i]->node->gn;
         st->nodes[from->index].collected = n;
@@ -127,7 +127,7 @@ static void add_branch(struct kap_task *t, struct kap_node *node)
     b->refs = 1;
     if (node && node->run->route_key)
         node->run->route_key(node, node->state, &b->key);
-    t->all_names = t->all_names || !b->key.name;
+    t->reads_all_names = t->reads_all_names || !b->key.name;
     t->branches = kap_realloc((void *)t->branches, (t->nbranches + 1) * sizeof *t->branches);
     t->branches[t->nbranches++] = b;
 }
@@ -139,13 +139,13 @@ static void find_branches(struct kap_task *t)
         struct kap_node *root = &t->instance->nodes[i];
         if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0) /* stats are roots too, but no input */
             continue;
-        t->is_counted |= root->watch != NULL;
+        t->has_root_stats |= root->watch != NULL;
         for (size_t k = 0; k < root->nout; k++)
             add_branch(t, root->out[k].to);
     }
 }
 
-static void find_entrances(struct kap_engine *e, struct kap_task *t, const struct kap_dbrp *dbrps, size_t n)
+static void find_ingress_dbs(struct kap_engine *e, struct kap_task *t, const struct kap_dbrp *dbrps, size_t n)
 {
     t->ingress_dbs = KAP_ARRAY(struct kap_ingress_db *, n + 1);
     for (size_t i = 0; i < n; i++) {
@@ -158,7 +158,7 @@ static void find_entrances(struct kap_engine *e, struct kap_task *t, const struc
     }
 }
 
-static struct kap_worker *idlest(struct kap_engine *e)
+static struct kap_worker *choose_worker(struct kap_engine *e)
 {
     struct kap_worker *best = &e->workers[0];
     for (unsigned i = 1; i < e->nworkers; i++)
@@ -174,7 +174,7 @@ static void task_free(struct kap_task *t)
     kap_free((void *)t->branches);
     kap_instance_free(t->instance);
     kap_free((void *)t->ingress_dbs);
-    kap_free(t->bases);
+    kap_free(t->start_counts);
     kap_free(t->error);
     kap_free((void *)(uintptr_t)t->id.p);
     kap_free((void *)(uintptr_t)t->run.p);
@@ -211,7 +211,7 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
     if (opts->snapshot.n == 0)
         return open_without_state(e, t, opts, err);
     KAP_TRY(new_instance(e, t, opts, err));
-    t->instance->complete_after_ns = kap_buffered_input_complete_after(t, &opts->held);
+    t->instance->complete_after_ns = kap_buffered_input_complete_after(t, &opts->buffered);
     if (load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
@@ -229,21 +229,21 @@ static enum kap_status open_instance(struct kap_engine *e, struct kap_task *t, c
     (void)kap_pin_time(before_ns);
     KAP_TRY(st);
     t->instance->run = t->run;
-    t->instance->filled_from_ns = opts->filled_from_ns;
+    t->instance->backfilled_from_ns = opts->backfilled_from_ns;
     t->instance->has_replicas = kap_engine_is_ordered(e);
-    t->instance->continues_replica = opts->replica_ns || opts->is_behind;
+    t->instance->continues_replica = opts->replica_ns || opts->repeats_replica;
     t->instance->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
 }
 
-struct add {
+struct add_msg {
     struct kap_msg msg;
     struct kap_task *t;
 };
 
 static void run_add(struct kap_worker *w, struct kap_msg *m)
 {
-    KAP_AUTO_FREE struct add *a = (struct add *)(void *)m;
+    KAP_AUTO_FREE struct add_msg *a = (struct add_msg *)(void *)m;
     if (a->t->instance)
         kap_worker_attach_task(a->t);
     kap_worker_admit_task(w, a->t);
@@ -252,19 +252,19 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
 static void enter_databases(struct kap_engine *e, const struct kap_task *t)
 {
     for (size_t i = 0; i < t->ningress_dbs; i++)
-        kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, 1);
+        kap_ingress_db_add_users(e, t->ingress_dbs[i], t->worker->number, 1);
 }
 
-static void let_in(struct kap_engine *e, struct kap_task *t)
+static void start_live_input(struct kap_engine *e, struct kap_task *t)
 {
-    struct add *a = KAP_NEW(struct add);
-    *a = (struct add){ { .run = run_add }, t };
+    struct add_msg *a = KAP_NEW(struct add_msg);
+    *a = (struct add_msg){ { .run = run_add }, t };
     enter_databases(e, t);
     kap_worker_send(t->worker, &a->msg);
 }
 
 /* Takes the ID, waiting for one that is on its way out; a failed one is replaced. */
-static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct kap_error *err)
+static enum kap_status reserve_id(struct kap_engine *e, struct kap_task *t, struct kap_error *err)
 {
     kap_lock(&e->tasks_lock);
     for (;;) {
@@ -275,7 +275,7 @@ static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct 
             kap_unlock(&e->tasks_lock);
             return kap_fail(err, KAP_EEXIST, "task %.*s is already executing", KAP_STR_ARG(t->id));
         }
-        if (old->state == KAP_TASK_FAILED && !old->is_behind) {
+        if (old->state == KAP_TASK_FAILED && !old->is_lagging) {
             kap_map_del(e->tasks, t->id);
             task_free(old);
             break;
@@ -288,7 +288,7 @@ static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct 
     return KAP_OK;
 }
 
-static void give_up_id(struct kap_engine *e, struct kap_task *t)
+static void release_id(struct kap_engine *e, struct kap_task *t)
 {
     kap_lock(&e->tasks_lock);
     kap_map_del(e->tasks, t->id);
@@ -298,25 +298,25 @@ static void give_up_id(struct kap_engine *e, struct kap_task *t)
 
 /* *ret has its ID, and no worker yet. */
 static enum kap_status open_task(struct kap_engine *e, const struct kap_task_options *opts,
-                                 struct kap_buffered_input *held, struct kap_task **ret, struct kap_error *err)
+                                 struct kap_buffered_input *buffered, struct kap_task **ret, struct kap_error *err)
 {
     struct kap_task *t = KAP_NEW(struct kap_task);
     t->id = dup_str(opts->id);
     t->run = dup_str(opts->run);
     t->state = KAP_TASK_STOPPING; /* for the others: neither here nor gone */
-    t->opening = true;
-    t->timer_place = SIZE_MAX;
-    enum kap_status st = take_id(e, t, err);
+    t->is_opening = true;
+    t->timer_index = SIZE_MAX;
+    enum kap_status st = reserve_id(e, t, err);
     if (st != KAP_OK) {
         task_free(t);
         return st;
     }
-    find_entrances(e, t, opts->dbrps, opts->ndbrps);
+    find_ingress_dbs(e, t, opts->dbrps, opts->ndbrps);
     st = open_instance(e, t, opts, err);
-    if (opts->opened && !opts->opened(opts->opened_ctx, held) && st == KAP_OK)
+    if (opts->opened && !opts->opened(opts->opened_ctx, buffered) && st == KAP_OK)
         st = kap_fail(err, KAP_ESTATE, "the task is not wanted any more");
     if (st != KAP_OK) {
-        give_up_id(e, t);
+        release_id(e, t);
         task_free(t);
         return st;
     }
@@ -328,23 +328,23 @@ static enum kap_status open_task(struct kap_engine *e, const struct kap_task_opt
 enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err)
 {
     struct kap_task *t;
-    struct kap_buffered_input held = opts->held;
-    KAP_TRY(open_task(e, opts, &held, &t, err));
-    set_bases(e, t);
+    struct kap_buffered_input buffered = opts->buffered;
+    KAP_TRY(open_task(e, opts, &buffered, &t, err));
+    record_start_counts(e, t);
     if (t->instance)
-        t->instance->entered = entered;
+        t->instance->count_stream_points = get_root_points;
     t->started_ns = kap_engine_position(e);
-    t->worker = idlest(e);
+    t->worker = choose_worker(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
-    if (t->nbranches > 0 && (held.hold || held.recovery)) {
+    if (t->nbranches > 0 && (buffered.buffer || buffered.recovery)) {
         enter_databases(e, t);
-        kap_catch_up_begin(t, &held, NULL);
+        kap_catch_up_begin(t, &buffered, NULL);
         return KAP_OK;
     }
     kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
-    t->opening = false;
-    let_in(e, t); /* before another thread can stop it */
+    t->is_opening = false;
+    start_live_input(e, t); /* before another thread can stop it */
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
     return KAP_OK;
@@ -352,16 +352,16 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
 
 /* ---- stop ---- */
 
-static void leave(struct kap_engine *e, struct kap_task *t)
+static void leave_databases(struct kap_engine *e, struct kap_task *t)
 {
-    for (size_t i = 0; i < t->ningress_dbs && !t->has_left; i++)
-        kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, -1);
-    t->has_left = true;
+    for (size_t i = 0; i < t->ningress_dbs && !t->has_left_dbs; i++)
+        kap_ingress_db_add_users(e, t->ingress_dbs[i], t->worker->number, -1);
+    t->has_left_dbs = true;
     atomic_fetch_sub(&t->worker->ntasks, 1);
 }
 
 /* On its worker: see stream/engine/recovery.h. */
-static int64_t position_of(const struct kap_task *t)
+static int64_t get_state_position(const struct kap_task *t)
 {
     return t->instance && t->instance->queried_ns ? t->instance->queried_ns
                                                   : KAP_MAX(t->started_ns, atomic_load(&t->worker->logged_ns));
@@ -370,9 +370,9 @@ static int64_t position_of(const struct kap_task *t)
 static void run_stop(struct kap_worker *w, void *ctx)
 {
     struct kap_task *t = ctx;
-    t->stopped_ns = position_of(t);
-    if (t->hold_after)
-        kap_input_buffer_begin(t->hold_after, w);
+    t->stopped_ns = get_state_position(t);
+    if (t->reload_buffer)
+        kap_input_buffer_begin(t->reload_buffer, w);
     kap_worker_remove_task(w, t);
 }
 
@@ -381,13 +381,13 @@ struct last_state {
     int64_t *position_ns;     /* likewise */
 };
 
-static enum kap_status no_state(struct kap_str id, struct kap_error *err)
+static enum kap_status fail_no_state(struct kap_str id, struct kap_error *err)
 {
     return kap_fail(err, KAP_ESTATE, "task %.*s has failed: it has no state", KAP_STR_ARG(id));
 }
 
 /* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
-static int64_t time_of_state(const struct kap_engine *e, const struct kap_instance *s)
+static int64_t get_state_time(const struct kap_engine *e, const struct kap_instance *s)
 {
     const int64_t now_ns = kap_engine_now(e), timer_ns = kap_instance_next_timer(s);
     return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
@@ -401,39 +401,39 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
     kap_worker_call(t->worker, run_stop, t);
     if (ret.position_ns)
         *ret.position_ns = t->stopped_ns;
-    leave(e, t);
+    leave_databases(e, t);
     if (t->instance && settle)
-        kap_instance_settle(t->instance);
+        kap_instance_drain(t->instance);
     if (t->instance && ret.snapshot) {
-        const int64_t before_ns = kap_pin_time(time_of_state(e, t->instance));
+        const int64_t before_ns = kap_pin_time(get_state_time(e, t->instance));
         kap_instance_save(t->instance, ret.snapshot);
         (void)kap_pin_time(before_ns);
     }
-    if (ret.snapshot && (!t->instance || atomic_load(&t->instance->failed)))
-        st = no_state(t->id, err);
+    if (ret.snapshot && (!t->instance || atomic_load(&t->instance->has_failed)))
+        st = fail_no_state(t->id, err);
     kap_instance_free(t->instance);
     t->instance = NULL;
-    give_up_id(e, t);
+    release_id(e, t);
     task_free(t);
     return st;
 }
 
-static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
-                            struct kap_error *err)
+static enum kap_status stop_by_id(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
+                                  struct kap_error *err)
 {
     kap_lock(&e->tasks_lock);
     struct kap_task *t;
-    while ((t = kap_map_get(e->tasks, id)) && t->is_behind)
+    while ((t = kap_map_get(e->tasks, id)) && t->is_lagging)
         kap_cond_wait(&e->tasks_changed, &e->tasks_lock);
     if (!t || t->state == KAP_TASK_STOPPING) {
         kap_unlock(&e->tasks_lock);
-        return no_task(id, err);
+        return fail_no_task(id, err);
     }
     if (t->state == KAP_TASK_FAILED) {
         kap_map_del(e->tasks, id);
         kap_unlock(&e->tasks_lock);
         task_free(t);
-        return ret.snapshot ? no_state(id, err) : KAP_OK;
+        return ret.snapshot ? fail_no_state(id, err) : KAP_OK;
     }
     t->state = KAP_TASK_STOPPING;
     kap_unlock(&e->tasks_lock);
@@ -442,13 +442,13 @@ static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle
 
 enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err)
 {
-    return stop(e, id, settle, (struct last_state){ 0 }, err);
+    return stop_by_id(e, id, settle, (struct last_state){ 0 }, err);
 }
 
-enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                       int64_t *ret_position_ns, struct kap_error *err)
+enum kap_status kap_engine_stop_and_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                         int64_t *ret_position_ns, struct kap_error *err)
 {
-    return stop(e, id, false, (struct last_state){ out, ret_position_ns }, err);
+    return stop_by_id(e, id, false, (struct last_state){ out, ret_position_ns }, err);
 }
 
 enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_options *opts,
@@ -456,12 +456,12 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
 {
     struct kap_task *t;
     struct kap_task_options alone = *opts;
-    alone.held.hold = NULL; /* Its nodes must not expect the held points. */
-    struct kap_buffered_input held = alone.held;
-    KAP_TRY(open_task(e, &alone, &held, &t, err));
-    t->worker = idlest(e);
+    alone.buffered.buffer = NULL; /* Its nodes must not expect the held points. */
+    struct kap_buffered_input buffered = alone.buffered;
+    KAP_TRY(open_task(e, &alone, &buffered, &t, err));
+    t->worker = choose_worker(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
-    kap_catch_up_begin(t, &alone.held, sink);
+    kap_catch_up_begin(t, &alone.buffered, sink);
     return KAP_OK;
 }
 
@@ -469,21 +469,21 @@ void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *s
 {
     struct kap_engine *e = t->worker->engine;
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    const bool has_failed = atomic_load(&t->instance->failed);
+    const bool has_failed = atomic_load(&t->instance->has_failed);
     if (!has_failed)
         kap_instance_save(t->instance, &state);
     kap_lock(&e->tasks_lock);
-    t->opening = false;
+    t->is_opening = false;
     kap_unlock(&e->tasks_lock);
     kap_instance_free(KAP_STEAL(t->instance));
     sink->done(sink->ctx, has_failed ? NULL : &state, position_ns);
     atomic_fetch_sub(&t->worker->ntasks, 1);
-    give_up_id(e, t);
+    release_id(e, t);
     task_free(t);
 }
 
 /* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */
-void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
+void kap_worker_end_failed_task(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
@@ -499,7 +499,7 @@ void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
     kap_worker_remove_task(w, t);
     kap_instance_free(s);
     t->instance = NULL;
-    leave(e, t);
+    leave_databases(e, t);
     kap_log(KAP_LOG_ERROR, "kapacitor", "task failed", kap_kv_n("task", t->id), kap_kv_s("err", t->error));
     if (e->on_failure)
         e->on_failure(e->on_failure_ctx, t->id, t->error);
@@ -523,7 +523,7 @@ static struct kap_task *next_to_stop(struct kap_engine *e)
     size_t i = 0;
     void *t;
     while (kap_map_next(e->tasks, &i, NULL, &t))
-        if (!e->abandons_opening || !((const struct kap_task *)t)->opening)
+        if (!e->abandons_opening || !((const struct kap_task *)t)->is_opening)
             return t;
     return NULL;
 }
@@ -561,7 +561,7 @@ void kap_tasks_stop_all(struct kap_engine *e)
 
 /* ---- what others may know ---- */
 
-bool kap_engine_executing(struct kap_engine *e, struct kap_str id)
+bool kap_engine_is_executing(struct kap_engine *e, struct kap_str id)
 {
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
@@ -581,7 +581,7 @@ size_t kap_engine_count(struct kap_engine *e)
     return n;
 }
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
@@ -597,7 +597,7 @@ const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *are
         if (((const struct kap_task *)t)->state == KAP_TASK_RUNNING)
             ids[n++] = kap_arena_str(arena, id);
     kap_unlock(&e->tasks_lock);
-    qsort(ids, n, sizeof *ids, by_id);
+    qsort(ids, n, sizeof *ids, compare_ids);
     *ret_n = n;
     return ids;
 }
@@ -624,17 +624,17 @@ enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, s
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     if (!t || t->state != KAP_TASK_RUNNING) {
         kap_unlock(&e->tasks_lock);
-        return no_task(id, err);
+        return fail_no_task(id, err);
     }
     kap_instance_stats(t->instance, ret);
     if (t->instance->graph->type == KAP_TASK_STREAM)
-        show_root(e, t, ret);
+        fill_root_stats(e, t, ret);
     *graph = kap_graph_ref(t->instance->graph);
     kap_unlock(&e->tasks_lock);
     return KAP_OK;
 }
 
-struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id)
+struct kap_worker *kap_task_find_worker(struct kap_engine *e, struct kap_str id)
 {
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
@@ -643,22 +643,22 @@ struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id)
     return w;
 }
 
-int kap_engine_worker_of(struct kap_engine *e, struct kap_str id)
+int kap_engine_get_worker_number(struct kap_engine *e, struct kap_str id)
 {
-    const struct kap_worker *w = kap_task_worker(e, id);
+    const struct kap_worker *w = kap_task_find_worker(e, id);
     return w ? (int)w->number : -1;
 }
 
-struct with {
+struct task_call {
     struct kap_engine *e;
     struct kap_str id;
     void (*fn)(struct kap_instance *s, void *ctx);
     void *ctx;
-    bool done;
+    bool is_done;
 };
 
 /* On the worker no task of its own can go away meanwhile, but it may have since the message was sent. */
-struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
+struct kap_task *kap_worker_find_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
 {
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
@@ -669,27 +669,27 @@ struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64
     return here ? t : NULL;
 }
 
-static void run_with(struct kap_worker *w, void *ctx)
+static void run_task_call(struct kap_worker *w, void *ctx)
 {
-    struct with *c = (struct with *)ctx;
-    struct kap_task *t = kap_worker_task(w, c->id, 0);
+    struct task_call *c = (struct task_call *)ctx;
+    struct kap_task *t = kap_worker_find_task(w, c->id, 0);
     if (!t)
         return;
     KAP_WORK_ON(work, KAP_WORK_TASK, { c->id });
     c->fn(t->instance, c->ctx);
-    c->done = true;
-    if (atomic_load(&t->instance->failed))
-        kap_worker_task_failed(w, t);
+    c->is_done = true;
+    if (atomic_load(&t->instance->has_failed))
+        kap_worker_end_failed_task(w, t);
 }
 
 enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
                                      void (*fn)(struct kap_instance *s, void *ctx), void *ctx, struct kap_error *err)
 {
-    struct kap_worker *w = kap_task_worker(e, id);
-    struct with c = { e, id, fn, ctx, false };
+    struct kap_worker *w = kap_task_find_worker(e, id);
+    struct task_call c = { e, id, fn, ctx, false };
     if (w)
-        kap_worker_call(w, run_with, &c);
-    return c.done ? KAP_OK : no_task(id, err);
+        kap_worker_call(w, run_task_call, &c);
+    return c.is_done ? KAP_OK : fail_no_task(id, err);
 }
 
 /* ---- snapshots ---- */
@@ -702,8 +702,8 @@ struct save {
     const struct kap_save_sink *sink;
     const struct kap_instance *instance; /* NULL: not begun */
     uint32_t number;
-    int64_t time_ns;       /* of the state */
-    bool all, lost, early; /* early: a node has to fetch its state first */
+    int64_t time_ns;                         /* of the state */
+    bool is_complete, is_lost, is_too_early; /* early: a node has to fetch its state first */
     struct kap_buf out;
 };
 
@@ -725,77 +725,78 @@ static void save_part(struct kap_instance *s, void *ctx)
 {
     struct save *sv = ctx;
     const int64_t start_ns = read_ns(CLOCK_MONOTONIC), start_cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
-    sv->early = !sv->instance && (!kap_engine_await_task(sv->e, s->task, 0) || !kap_instance_save_ready(s));
-    sv->lost = atomic_load(&s->failed);
-    if (sv->early || sv->lost)
+    sv->is_too_early = !sv->instance && (!kap_engine_await_task(sv->e, s->task, 0) || !kap_instance_save_ready(s));
+    sv->is_lost = atomic_load(&s->has_failed);
+    if (sv->is_too_early || sv->is_lost)
         return;
     if (!sv->instance) {
-        sv->time_ns = time_of_state(sv->e, s);
+        sv->time_ns = get_state_time(sv->e, s);
         (void)kap_pin_time(sv->time_ns);
         kap_instance_save_begin(s);
         sv->instance = s;
-        sv->number = s->saves;
-        const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
+        sv->number = s->save_count;
+        const struct kap_task *t = kap_worker_find_task(kap_worker_self(), s->task, 0);
         if (t && sv->sink->ret_position_ns)
-            *sv->sink->ret_position_ns = position_of(t);
-        if (t && t->instance && sv->sink->ret_is_answered)
-            *sv->sink->ret_is_answered = t->instance->answers == 0;
+            *sv->sink->ret_position_ns = get_state_position(t);
+        if (t && t->instance && sv->sink->ret_is_between_responses)
+            *sv->sink->ret_is_between_responses = t->instance->unfinished_responses == 0;
         if (t && sv->sink->ret_at)
             *sv->sink->ret_at = (struct kap_entry_time){ t->worker->at.position_ns, sv->time_ns };
-    } else if (sv->instance != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
-        sv->lost = true;
+    } else if (sv->instance != s || !s->saving || sv->number != s->save_count) { /* it was started anew meanwhile */
+        sv->is_lost = true;
         return;
     }
     (void)kap_pin_time(sv->time_ns);
-    sv->all = kap_instance_save_part(s, SAVE_PART_NS, &sv->out);
+    sv->is_complete = kap_instance_save_part(s, SAVE_PART_NS, &sv->out);
     (void)kap_pin_time(0);
-    if (sv->all)
+    if (sv->is_complete)
         kap_instance_save_end(s);
     raise_to(&sv->e->save_pause_max_ns, read_ns(CLOCK_MONOTONIC) - start_ns);
     raise_to(&sv->e->save_cpu_max_ns, read_ns(CLOCK_THREAD_CPUTIME_ID) - start_cpu_ns);
 }
 
-static void save_end(struct kap_instance *s, void *ctx)
+static void abort_save(struct kap_instance *s, void *ctx)
 {
     const struct save *sv = ctx;
-    if (sv->instance == s && sv->number == s->saves)
+    if (sv->instance == s && sv->number == s->save_count)
         kap_instance_save_end(s);
 }
 
 static enum kap_status save_all(struct save *sv, struct kap_str id, struct kap_error *err)
 {
-    while (!sv->all) {
+    while (!sv->is_complete) {
         kap_buf_reset(&sv->out);
         KAP_TRY(kap_engine_with_task(sv->e, id, save_part, sv, err));
-        if (sv->lost)
-            return no_task(id, err);
-        if (sv->early)
+        if (sv->is_lost)
+            return fail_no_task(id, err);
+        if (sv->is_too_early)
             return KAP_OK;
         if (sv->out.n == 0 || sv->sink->part(sv->sink->ctx, kap_buf_str(&sv->out)))
             continue;
-        (void)kap_engine_with_task(sv->e, id, save_end, sv, NULL);
+        (void)kap_engine_with_task(sv->e, id, abort_save, sv, NULL);
         return kap_fail(err, KAP_EIO, "the snapshot was not taken");
     }
     return KAP_OK;
 }
 
-static void ask_ready(struct kap_instance *s, void *ctx)
+static void check_save_ready(struct kap_instance *s, void *ctx)
 {
     *(bool *)ctx = kap_instance_save_ready(s);
 }
 
 /* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
-static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, bool is_impatient, struct kap_error *err)
+static enum kap_status await_save_ready(struct kap_engine *e, struct kap_str id, bool limits_udf_wait,
+                                        struct kap_error *err)
 {
     int64_t pause_ns = SAVE_PART_NS;
-    enum { IMPATIENT_TRIES = 10 }; /* a quarter of a second */
+    enum { LIMITED_TRIES = 10 }; /* a quarter of a second */
     for (unsigned tries = 0;; tries++) {
         bool ready = false;
         (void)kap_engine_await_task(e, id, INT64_MAX);
-        KAP_TRY(kap_engine_with_task(e, id, ask_ready, &ready, err));
+        KAP_TRY(kap_engine_with_task(e, id, check_save_ready, &ready, err));
         if (ready)
             return KAP_OK;
-        if (is_impatient && tries == IMPATIENT_TRIES)
+        if (limits_udf_wait && tries == LIMITED_TRIES)
             return kap_fail(err, KAP_ETIMEOUT, "a node is still fetching its state");
         kap_sleep(pause_ns);
         pause_ns = KAP_MIN(pause_ns * 2, READY_PAUSE_MAX_NS);
@@ -812,38 +813,38 @@ enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id,
         kap_lock(&e->saves_lock);
         st = save_all(&sv, id, err);
         kap_unlock(&e->saves_lock);
-        if (st == KAP_OK && sv.early)
-            st = make_ready(e, id, sink->is_impatient, err);
-    } while (st == KAP_OK && sv.early);
+        if (st == KAP_OK && sv.is_too_early)
+            st = await_save_ready(e, id, sink->limits_udf_wait, err);
+    } while (st == KAP_OK && sv.is_too_early);
     kap_buf_done(&sv.out);
     return st;
 }
 
-static bool append(void *ctx, struct kap_str bytes)
+static bool append_part(void *ctx, struct kap_str bytes)
 {
     kap_buf_add((struct kap_buf *)ctx, bytes);
     return true;
 }
 
-enum kap_status kap_engine_take_parts(struct kap_engine *e, struct kap_str id, struct kap_save_sink sink,
-                                      struct kap_error *err)
+enum kap_status kap_engine_export_parts(struct kap_engine *e, struct kap_str id, struct kap_save_sink sink,
+                                        struct kap_error *err)
 {
-    bool is_answered = true;
-    sink.ret_is_answered = &is_answered;
+    bool is_between_responses = true;
+    sink.ret_is_between_responses = &is_between_responses;
     KAP_TRY(kap_engine_task_save_to(e, id, &sink, err));
-    if (sink.ret_position_ns && !is_answered)
+    if (sink.ret_position_ns && !is_between_responses)
         return kap_fail(err, KAP_ESTATE, "task %.*s is reading the response to a query", KAP_STR_ARG(id));
     return KAP_OK;
 }
 
-enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err)
+enum kap_status kap_engine_export_state(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                        struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err)
 {
     const size_t n = out->n;
     const struct kap_save_sink sink = {
-        .part = append, .ctx = out, .ret_position_ns = ret_position_ns, .ret_at = ret_at
+        .part = append_part, .ctx = out, .ret_position_ns = ret_position_ns, .ret_at = ret_at
     };
-    const enum kap_status st = kap_engine_take_parts(e, id, sink, err);
+    const enum kap_status st = kap_engine_export_parts(e, id, sink, err);
     if (st != KAP_OK)
         out->n = n;
     return st;
@@ -852,17 +853,17 @@ enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct 
 enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                      struct kap_error *err)
 {
-    return kap_engine_take(e, id, out, NULL, NULL, err);
+    return kap_engine_export_state(e, id, out, NULL, NULL, err);
 }
 
-uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
+uint64_t kap_engine_task_change_count(struct kap_engine *e, struct kap_str id)
 {
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
-    const bool running = t && t->state == KAP_TASK_RUNNING && !t->is_behind;
-    const uint64_t moves = running ? 1 + (uint64_t)kap_counter_get(&t->instance->moves) : 0;
+    const bool running = t && t->state == KAP_TASK_RUNNING && !t->is_lagging;
+    const uint64_t changes = running ? 1 + (uint64_t)kap_counter_get(&t->instance->activity_count) : 0;
     kap_unlock(&e->tasks_lock);
-    return moves;
+    return changes;
 }
 
 int64_t kap_engine_task_position(struct kap_engine *e, struct kap_str id)
@@ -871,7 +872,7 @@ int64_t kap_engine_task_position(struct kap_engine *e, struct kap_str id)
     kap_lock(&e->order_lock);
     kap_lock(&e->tasks_lock);
     const struct kap_task *t = kap_map_get(e->tasks, id);
-    if (t && t->state == KAP_TASK_RUNNING && !t->is_behind)
+    if (t && t->state == KAP_TASK_RUNNING && !t->is_lagging)
         position_ns = atomic_load(&t->worker->queued_bytes) ? atomic_load(&t->worker->logged_ns) : e->logged_ns;
     kap_unlock(&e->tasks_lock);
     kap_unlock(&e->order_lock);
@@ -885,7 +886,7 @@ int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_i
     kap_lock(&e->tasks_lock);
     for (size_t i = 0; kap_map_next(e->tasks, &i, NULL, &task);) {
         const struct kap_task *t = task;
-        const bool has_instance = t->state == KAP_TASK_RUNNING || (t->is_behind && t->opening);
+        const bool has_instance = t->state == KAP_TASK_RUNNING || (t->is_lagging && t->is_opening);
         const int64_t bytes = has_instance ? kap_counter_get(&t->instance->bytes) : 0;
         sum += bytes;
         if (bytes > most) {
@@ -900,7 +901,7 @@ int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_i
 
 /* ---- taps ---- */
 
-static struct kap_str handle_key(const uint64_t *handle)
+static struct kap_str make_tap_key(const uint64_t *handle)
 {
     return kap_strn((const char *)handle, sizeof *handle);
 }
@@ -912,17 +913,17 @@ uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size
     t->id = dup_str(kap_strn("", 0));
     t->run = dup_str(kap_strn("", 0));
     t->state = KAP_TASK_RUNNING;
-    t->timer_place = SIZE_MAX;
-    t->worker = idlest(e);
+    t->timer_index = SIZE_MAX;
+    t->worker = choose_worker(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
     add_branch(t, NULL);
-    find_entrances(e, t, dbrps, n);
+    find_ingress_dbs(e, t, dbrps, n);
     kap_lock(&e->tasks_lock);
     t->seq = ++e->task_seq;
     const uint64_t handle = t->seq;
     t->tap = (struct kap_tap){ handle, fn, ctx };
-    kap_map_put(e->taps, handle_key(&handle), t);
-    let_in(e, t);
+    kap_map_put(e->taps, make_tap_key(&handle), t);
+    start_live_input(e, t);
     kap_unlock(&e->tasks_lock);
     return handle;
 }
@@ -930,11 +931,11 @@ uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size
 void kap_engine_untap(struct kap_engine *e, uint64_t handle)
 {
     kap_lock(&e->tasks_lock);
-    struct kap_task *t = (struct kap_task *)kap_map_del(e->taps, handle_key(&handle));
+    struct kap_task *t = (struct kap_task *)kap_map_del(e->taps, make_tap_key(&handle));
     kap_unlock(&e->tasks_lock);
     if (!t)
         return;
     kap_worker_call(t->worker, run_stop, t);
-    leave(e, t);
+    leave_databases(e, t);
     task_free(t);
 }

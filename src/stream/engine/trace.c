@@ -1,11 +1,11 @@
 #include "stream/engine/trace.h"
 
-static void begin(struct kap_instance *s, void *ctx)
+static void begin_on_worker(struct kap_instance *s, void *ctx)
 {
     kap_trace_begin(s, ctx);
 }
 
-static void finish(struct kap_instance *s, void *ctx)
+static void finish_on_worker(struct kap_instance *s, void *ctx)
 {
     kap_trace_finish(s, ctx);
 }
@@ -14,7 +14,7 @@ enum kap_status kap_engine_trace(struct kap_engine *e, struct kap_str id, const 
                                  struct kap_trace **ret, struct kap_error *err)
 {
     struct kap_trace *t = kap_trace_new(opt);
-    const enum kap_status st = kap_engine_with_task(e, id, begin, t, err);
+    const enum kap_status st = kap_engine_with_task(e, id, begin_on_worker, t, err);
     if (st == KAP_OK)
         *ret = t;
     else
@@ -27,6 +27,6 @@ void kap_engine_untrace(struct kap_engine *e, struct kap_str id, struct kap_trac
     if (!t)
         return;
     kap_trace_close(t);
-    (void)kap_engine_with_task(e, id, finish, t, NULL);
+    (void)kap_engine_with_task(e, id, finish_on_worker, t, NULL);
     kap_trace_unref(t);
 }

@@ -10,19 +10,19 @@
 #include <stdbool.h>
 #include <time.h>
 
-#define EVERY_NS (500 * KAP_MS)
+#define TRIM_ROUND_NS (500 * KAP_MS)
 enum {
-    PAUSE = 1000,    /* times what a trim took: it uses a thousandth of a processor, or runs once a minute.. */
-    AFTER_BURST = 8, /* ..except for so many rounds after a burst, in which its memory becomes free */
-    CALM = 20,       /* a calm server uses less than a twentieth of a processor */
+    PAUSE_FACTOR = 1000,    /* times what a trim took: it uses a thousandth of a processor, or runs once a minute.. */
+    ROUNDS_AFTER_BURST = 8, /* ..except for so many rounds after a burst, in which its memory becomes free */
+    CALM_DIVISOR = 20,      /* a calm server uses less than a twentieth of a processor */
 };
 /* Free since the last time: a trim of a large heap takes some milliseconds, which only a calm server has to spare. */
-#define WORTH_BYTES ((size_t)4 << 20)
-#define WORTH_WHEN_CALM_BYTES ((size_t)256 << 10)
+#define BUSY_MIN_BYTES ((size_t)4 << 20)
+#define CALM_MIN_BYTES ((size_t)256 << 10)
 
 struct kap_trimmer {
     struct kap_timer timer;
-    size_t left;            /* free, and in pages that others use as well */
+    size_t baseline_bytes;  /* free, and in pages that others use as well */
     int64_t at_ns, used_ns; /* the last time: when, and the processor time of the process, with that of a trim */
     int64_t next_ns;        /* the end of the pause */
     unsigned calm_rounds;   /* in a row */
@@ -38,42 +38,42 @@ static int64_t read_clock(clockid_t clock)
 static bool was_calm(struct kap_trimmer *t)
 {
     const int64_t now_ns = read_clock(CLOCK_MONOTONIC), used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
-    const bool is_calm = (used_ns - t->used_ns) * CALM < now_ns - t->at_ns;
+    const bool is_calm = (used_ns - t->used_ns) * CALM_DIVISOR < now_ns - t->at_ns;
     t->at_ns = now_ns;
     t->used_ns = used_ns;
     return is_calm;
 }
 
-static void trim(struct kap_trimmer *t, size_t worth)
+static void trim(struct kap_trimmer *t, size_t min_bytes)
 {
     kap_events_trim();
     kap_small_trim();
     const size_t free_bytes = mallinfo2().fordblks;
-    t->left = KAP_MIN(t->left, free_bytes);
-    if (free_bytes - t->left < worth)
+    t->baseline_bytes = KAP_MIN(t->baseline_bytes, free_bytes);
+    if (free_bytes - t->baseline_bytes < min_bytes)
         return;
     malloc_trim(0);
-    t->left = mallinfo2().fordblks;
+    t->baseline_bytes = mallinfo2().fordblks;
 }
 
 static int64_t run_round(void *ctx)
 {
     struct kap_trimmer *t = ctx;
     t->calm_rounds = was_calm(t) ? t->calm_rounds + 1 : 0;
-    if (t->at_ns < t->next_ns && (t->calm_rounds == 0 || t->calm_rounds > AFTER_BURST))
-        return EVERY_NS;
+    if (t->at_ns < t->next_ns && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST))
+        return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
-    trim(t, t->calm_rounds ? WORTH_WHEN_CALM_BYTES : WORTH_BYTES);
+    trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
-    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(PAUSE * took_ns, KAP_MINUTE));
-    return EVERY_NS;
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE));
+    return TRIM_ROUND_NS;
 }
 
 struct kap_trimmer *kap_trimmer_new(void)
 {
     struct kap_trimmer *t = KAP_NEW(struct kap_trimmer);
-    kap_timer_start(&t->timer, "trimmer", run_round, t, EVERY_NS);
+    kap_timer_start(&t->timer, "trimmer", run_round, t, TRIM_ROUND_NS);
     return t;
 }
 

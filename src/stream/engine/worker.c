@@ -18,11 +18,11 @@
 #define TICK_AGAIN_NS (20 * KAP_MS)    /* a worker asks for a tick again, unless an entry has come */
 #define ENTRY_SET_BACK_NS (45 * KAP_S) /* entries that a member has missed are not that old */
 /* After this time without a message it is quiet. */
-#define QUIET_NS INT64_C(1000000000)
+#define IDLE_NS INT64_C(1000000000)
 
 /* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
 enum { FATAL_S = 60 };
-enum { POINTS_AHEAD = 24, SERIES_A_MEASUREMENT = 4096 };
+enum { POINTS_AHEAD = 24, SERIES_PER_MEMORY_CHECK = 4096 };
 
 /* A host's write has a point or two for each task, and to load a task into the processor's caches costs more than these points.
  * So a worker with many tasks sleeps after a write until several more have arrived. Any other message wakes it. */
@@ -37,18 +37,18 @@ void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
     kap_lock(&w->lock);
     *w->tail = m;
     w->tail = &m->next;
-    const bool may_wait = w->gathers && m->run == kap_worker_input &&
+    const bool may_wait = w->writes_to_gather && m->run == kap_worker_process_input &&
                           atomic_load(&w->queued_bytes) <
                               KAP_MIN((size_t)GATHER_BYTES, w->engine->limits.queue_bytes / 2);
-    const bool wake = w->sleeping && !may_wait;
-    w->gathers = may_wait ? w->gathers - 1 : 0;
-    w->sleeping = w->sleeping && !wake;
+    const bool wake = w->is_sleeping && !may_wait;
+    w->writes_to_gather = may_wait ? w->writes_to_gather - 1 : 0;
+    w->is_sleeping = w->is_sleeping && !wake;
     kap_unlock(&w->lock);
     if (wake)
         pthread_cond_signal(&w->ready);
 }
 
-static struct timespec in_future(int64_t wait_ns)
+static struct timespec make_deadline(int64_t wait_ns)
 {
     struct timespec ts;
     clock_gettime(CLOCK_MONOTONIC, &ts);
@@ -61,31 +61,32 @@ static struct timespec in_future(int64_t wait_ns)
 /* With the lock held: sleeps until there is a message, or the timer's time, or it is quiet; `wait_ns` at most. */
 static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns)
 {
-    if (!w->quiet)
-        wait_ns = KAP_MIN(wait_ns, QUIET_NS);
+    if (!w->is_idle)
+        wait_ns = KAP_MIN(wait_ns, IDLE_NS);
     if (next_timer_ns) {
         const int64_t timer_ns = next_timer_ns - kap_engine_now(w->engine);
         wait_ns = KAP_MIN(wait_ns, KAP_MIN(timer_ns, SLEEP_MAX_NS));
     }
     if (wait_ns <= 0)
         return;
-    w->sleeping = true;
-    const struct timespec until = in_future(wait_ns);
+    w->is_sleeping = true;
+    const struct timespec until = make_deadline(wait_ns);
     kap_cond_wait_until(&w->ready, &w->lock, &until);
-    w->sleeping = false;
+    w->is_sleeping = false;
 }
 
 /* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
-static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool gathers, bool *quit)
+static struct kap_msg *take_messages(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool should_gather,
+                                     bool *quit)
 {
     kap_lock(&w->lock);
-    w->gathers = gathers ? GATHER_WRITES : 0;
-    if (!w->head && !w->quit)
-        sleep_until(w, next_timer_ns, gathers ? KAP_MIN(wait_ns, GATHER_NS) : wait_ns);
+    w->writes_to_gather = should_gather ? GATHER_WRITES : 0;
+    if (!w->head && !w->should_quit)
+        sleep_until(w, next_timer_ns, should_gather ? KAP_MIN(wait_ns, GATHER_NS) : wait_ns);
     struct kap_msg *m = w->head;
     w->head = NULL;
     w->tail = &w->head;
-    *quit = w->quit && !m;
+    *quit = w->should_quit && !m;
     kap_unlock(&w->lock);
     return m;
 }
@@ -124,35 +125,35 @@ static int timer_cmp(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-static void timer_moved(void *item, size_t index)
+static void on_heap_index_changed(void *item, size_t index)
 {
-    ((struct kap_task *)item)->timer_place = index;
+    ((struct kap_task *)item)->timer_index = index;
 }
 
-static void out_of_timers(struct kap_worker *w, struct kap_task *t)
+static void remove_from_timer_heap(struct kap_worker *w, struct kap_task *t)
 {
-    if (t->timer_place != SIZE_MAX)
-        kap_heap_remove(&w->timers, t->timer_place);
-    t->timer_place = SIZE_MAX;
+    if (t->timer_index != SIZE_MAX)
+        kap_heap_remove(&w->timers, t->timer_index);
+    t->timer_index = SIZE_MAX;
 }
 
 /* The order of the heap must not change under it: a task leaves it before its timers change and comes back
  * after. */
-static void into_timers(struct kap_worker *w, struct kap_task *t)
+static void add_to_timer_heap(struct kap_worker *w, struct kap_task *t)
 {
-    if (t->is_added && t->instance && kap_instance_next_timer(t->instance))
+    if (t->is_admitted && t->instance && kap_instance_next_timer(t->instance))
         kap_heap_push(&w->timers, t);
 }
 
-static void instance_timers_moved(struct kap_instance *s, void *ctx)
+static void on_timers_changed(struct kap_instance *s, void *ctx)
 {
     struct kap_task *t = (struct kap_task *)ctx;
     struct kap_worker *w = t->worker;
-    if (t->timer_place != SIZE_MAX) {
-        kap_heap_remove(&w->timers, t->timer_place);
-        t->timer_place = SIZE_MAX;
+    if (t->timer_index != SIZE_MAX) {
+        kap_heap_remove(&w->timers, t->timer_index);
+        t->timer_index = SIZE_MAX;
     }
-    into_timers(w, t);
+    add_to_timer_heap(w, t);
 }
 
 /* Timers are set by the wall clock: one that is set back by days would hold them up for days. */
@@ -170,16 +171,16 @@ static void follow_clock(struct kap_worker *w)
         set_timers_back(w, back_ns);
 }
 
-static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
+static void fire_task_timers(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
 {
-    out_of_timers(w, t);
-    t->instance->timers_moved = NULL;
-    (void)kap_instance_fire(t->instance, now_ns);
-    t->instance->timers_moved = instance_timers_moved;
-    if (kap_shard_has_failed(t->instance))
-        kap_worker_task_failed(w, t);
+    remove_from_timer_heap(w, t);
+    t->instance->on_timers_changed = NULL;
+    (void)kap_instance_fire_timers(t->instance, now_ns);
+    t->instance->on_timers_changed = on_timers_changed;
+    if (kap_instance_has_failed(t->instance))
+        kap_worker_end_failed_task(w, t);
     else
-        into_timers(w, t);
+        add_to_timer_heap(w, t);
 }
 
 /* Each timer fires with its own time. So its result depends only on the points before it, not on which ticks there are. */
@@ -188,7 +189,7 @@ void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clo
     const int64_t at_ns = kap_instance_next_timer(t->instance);
     const int64_t now_ns = clock_ns - at_ns > KAP_OVERDUE_NS ? clock_ns : at_ns;
     const int64_t before_ns = kap_pin_time(now_ns);
-    fire(w, t, now_ns);
+    fire_task_timers(w, t, now_ns);
     (void)kap_pin_time(before_ns);
 }
 
@@ -198,17 +199,17 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
     if (at->clock_ns && back_ns > ENTRY_SET_BACK_NS)
         set_timers_back(w, back_ns);
     w->at = *at;
-    w->ticked_ns = 0;
+    w->tick_requested_ns = 0;
     for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_instance_next_timer(t->instance) <= at->clock_ns;)
         kap_worker_fire_timer(w, t, at->clock_ns);
 }
 
-static int64_t ask_for_tick(struct kap_worker *w, int64_t now_ns)
+static int64_t request_tick_once(struct kap_worker *w, int64_t now_ns)
 {
     const int64_t mono_ns = kap_clock_mono(w->engine->clock);
-    if (!w->ticked_ns || mono_ns - w->ticked_ns >= TICK_AGAIN_NS) {
-        w->ticked_ns = mono_ns;
-        w->engine->tick(w->engine->tick_ctx);
+    if (!w->tick_requested_ns || mono_ns - w->tick_requested_ns >= TICK_AGAIN_NS) {
+        w->tick_requested_ns = mono_ns;
+        w->engine->request_tick(w->engine->tick_ctx);
     }
     return now_ns + TICK_AGAIN_NS;
 }
@@ -223,8 +224,8 @@ static int64_t fire_timers(struct kap_worker *w)
         if (at_ns > now_ns)
             return at_ns;
         if (kap_engine_is_ordered(w->engine))
-            return ask_for_tick(w, now_ns);
-        fire(w, t, now_ns);
+            return request_tick_once(w, now_ns);
+        fire_task_timers(w, t, now_ns);
     }
     return 0;
 }
@@ -242,7 +243,7 @@ static void drop_targets(struct kap_series_route *r)
     const struct kap_target *targets = kap_route_targets(r);
     for (uint32_t i = 0; i < r->one.n; i++) {
         struct kap_branch *b = targets[i].branch;
-        if (!b->dead && targets[i].group) /* a dead one took its groups along */
+        if (!b->is_dead && targets[i].group) /* a dead one took its groups along */
             kap_group_unref(b->instance->groups, targets[i].group);
         branch_unref(b);
     }
@@ -260,7 +261,7 @@ static int target_cmp(const void *a, const void *b)
     return id_x < id_y ? -1 : id_x > id_y;
 }
 
-static bool enters(const struct kap_task *t, const struct kap_source *source)
+static bool reads_source(const struct kap_task *t, const struct kap_source *source)
 {
     for (size_t i = 0; i < t->ningress_dbs; i++)
         if (&t->ingress_dbs[i]->source == source)
@@ -268,10 +269,11 @@ static bool enters(const struct kap_task *t, const struct kap_source *source)
     return false;
 }
 
-static enum kap_wanted wants(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
+static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
 {
     const struct kap_source *source = s->family->source;
-    if (!enters(b->task, source) || (b->key.db && b->key.db != source->db) || (b->key.rp && b->key.rp != source->rp))
+    if (!reads_source(b->task, source) || (b->key.db && b->key.db != source->db) ||
+        (b->key.rp && b->key.rp != source->rp))
         return KAP_UNWANTED;
     if (!b->node || !b->node->run->route)
         return KAP_MAYBE_WANTED;
@@ -301,27 +303,29 @@ static void make_route(struct kap_worker *w, struct kap_series_route *r, const s
     struct kap_branch **found;
     const size_t n = kap_index_candidates(w->index, s, &found);
     struct kap_target *targets = n > 1 ? KAP_ARRAY(struct kap_target, n) : &r->one;
-    uint32_t wanting = 0;
+    uint32_t ntargets = 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_group *group = NULL;
-        const enum kap_wanted wanted = wants(found[i], s, &group);
+        const enum kap_wanted wanted = match_series(found[i], s, &group);
         if (wanted == KAP_UNWANTED)
             continue;
         if (!admit_group(found[i], group)) {
             is_refused = true;
             continue;
         }
-        targets[wanting++] = (struct kap_target){ .branch = found[i], .group = group, .decided = wanted == KAP_WANTED };
+        targets[ntargets++] = (struct kap_target){ .branch = found[i],
+                                                   .group = group,
+                                                   .decided = wanted == KAP_WANTED };
         found[i]->refs++;
     }
-    if (wanting > 1) {
-        qsort(targets, wanting, sizeof *targets, target_cmp);
-        r->many = wanting < n ? kap_realloc(targets, wanting * sizeof *targets) : targets;
+    if (ntargets > 1) {
+        qsort(targets, ntargets, sizeof *targets, target_cmp);
+        r->many = ntargets < n ? kap_realloc(targets, ntargets * sizeof *targets) : targets;
     } else if (n > 1) {
         r->one = targets[0];
         kap_free(targets);
     }
-    r->one.n = wanting;
+    r->one.n = ntargets;
     r->one.version = is_refused ? 0 : w->version;
     drop_targets(&former);
 }
@@ -332,7 +336,7 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
         drop_targets(&w->routes[id]);
 }
 
-static struct kap_series_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
+static struct kap_series_route *get_route(struct kap_worker *w, const struct kap_line_point *p)
 {
     if (p->series_id >= w->nroutes) {
         uint32_t cap = w->nroutes;
@@ -343,39 +347,39 @@ static struct kap_series_route *route_of(struct kap_worker *w, const struct kap_
     struct kap_series_route *r = &w->routes[p->series_id];
     if (r->one.version == w->version)
         return r;
-    if (p->series_id % SERIES_A_MEASUREMENT ==
-        SERIES_A_MEASUREMENT - 1) /* Series take memory without new groups too. */
+    if (p->series_id % SERIES_PER_MEMORY_CHECK ==
+        SERIES_PER_MEMORY_CHECK - 1) /* Series take memory without new groups too. */
         kap_budget_measure_process(w->engine);
     make_route(w, r, p->series);
     return r;
 }
 
-static void task_failed(struct kap_worker *w, struct kap_task *t)
+static void end_task_in_batch(struct kap_worker *w, struct kap_task *t)
 {
-    kap_by_task_run(w);
-    kap_worker_task_failed(w, t);
+    kap_by_task_run_all(w);
+    kap_worker_end_failed_task(w, t);
 }
 
-static void deliver(struct kap_worker *w, const struct kap_target *to, struct kap_point *p)
+static void deliver_point(struct kap_worker *w, const struct kap_target *to, struct kap_point *p)
 {
     const struct kap_branch *b = to->branch;
-    if (b->dead)
+    if (b->is_dead)
         return;
     if (!b->node) {
         b->task->tap.fn(b->task->tap.ctx, p);
         return;
     }
     p->group = to->group;
-    p->decided = to->decided;
+    p->is_selected = to->decided;
     kap_instance_point(b->instance, b->node, p);
     p->group = NULL;
-    p->decided = false;
-    if (kap_shard_has_failed(b->instance))
-        task_failed(w, b->task);
+    p->is_selected = false;
+    if (kap_instance_has_failed(b->instance))
+        end_task_in_batch(w, b->task);
 }
 
 /* As the index would have it. */
-static bool may_want(const struct kap_branch *b, const struct kap_series *s)
+static bool is_candidate(const struct kap_branch *b, const struct kap_series *s)
 {
     if (b->key.name && b->key.name != s->family->name)
         return false;
@@ -387,16 +391,16 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
 {
     struct kap_target to = { .branch = b };
     const struct kap_series *s = batch->points[i].series;
-    const enum kap_wanted wanted = may_want(b, s) ? wants(b, s, &to.group) : KAP_UNWANTED;
+    const enum kap_wanted wanted = is_candidate(b, s) ? match_series(b, s, &to.group) : KAP_UNWANTED;
     if (wanted == KAP_UNWANTED || !admit_group(b, to.group))
         return;
     to.decided = wanted == KAP_WANTED;
-    struct kap_line_room room;
+    struct kap_line_field_buf room;
     struct kap_point p;
     kap_line_batch_point(batch, i, &room, &p);
     b->refs++;
-    deliver(w, &to, &p);
-    if (to.group && !b->dead)
+    deliver_point(w, &to, &p);
+    if (to.group && !b->is_dead)
         kap_group_unref(b->instance->groups, to.group);
     branch_unref(b);
 }
@@ -404,44 +408,44 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
 /* The counters of the engine would be ahead of the task's timers. */
 static void count_at_root(struct kap_task *t, const struct kap_line_batch *b)
 {
-    if (b->n == 0 || !enters(t, b->points[0].series->family->source))
+    if (b->n == 0 || !reads_source(t, b->points[0].series->family->source))
         return;
     for (size_t i = 0; i < b->n; i++)
-        t->entered += t->all_names || kap_task_reads(t, b->points[i].series->family->name);
+        t->root_points += t->reads_all_names || kap_task_reads(t, b->points[i].series->family->name);
 }
 
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b)
 {
-    if (t->is_counted)
+    if (t->has_root_stats)
         count_at_root(t, b);
     for (size_t i = 0; i < b->n; i++)
         for (size_t k = 0; k < t->nbranches; k++) /* none are left once it has failed */
             feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
 }
 
-static inline void take_in(struct kap_worker *w, const struct kap_target *to, size_t i)
+static inline void queue_point(struct kap_worker *w, const struct kap_target *to, size_t i)
 {
     const struct kap_branch *b = to->branch;
-    if (b->dead)
+    if (b->is_dead)
         return;
     if (!b->node || w->engine->one_by_one) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(w->batch, i, &room, &p);
-        deliver(w, to, &p);
+        deliver_point(w, to, &p);
     } else {
         kap_by_task_put(w, to, (uint32_t)i);
     }
 }
 
-static inline bool is_of_latest_task(const struct kap_by_task *q, const struct kap_branch *b)
+static inline bool is_of_current_task(const struct kap_by_task *q, const struct kap_branch *b)
 {
-    return b->task == q->now && !b->dead && b->node;
+    return b->task == q->current_task && !b->is_dead && b->node;
 }
 
 /* The usual case: the points from the i-th on have one branch each, which is of the task of the latest one. Returns the index
  * after them. */
-static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
+static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
 {
     struct kap_by_task *q = &w->by_task;
     const struct kap_line_point *const points = b->points; /* copies, to be kept in registers */
@@ -449,14 +453,14 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
     const struct kap_branch *branch = routes[points[i].series_id].one.branch;
     const struct kap_graph_node *node = branch->node->gn;
     const uint32_t nroutes = w->nroutes, version = w->version;
-    const size_t end = KAP_MIN(b->n, i + q->most - q->nlatest);
+    const size_t end = KAP_MIN(b->n, i + q->latest_limit - q->nlatest);
     struct kap_rows_entry *next = q->latest + q->nlatest;
     for (; i < end && points[i].series_id < nroutes; i++) {
         const struct kap_target *to = &routes[points[i].series_id].one;
         if (to->version != version || to->n != 1)
             break;
         if (__builtin_expect(to->branch != branch, 0)) {
-            if (!is_of_latest_task(q, to->branch))
+            if (!is_of_current_task(q, to->branch))
                 break;
             branch = to->branch;
             node = branch->node->gn;
@@ -464,15 +468,15 @@ static size_t continue_task(struct kap_worker *w, const struct kap_line_batch *b
         __builtin_prefetch(points[i].series); /* The task reads both when it has enough points. */
         __builtin_prefetch(to->group);
         __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]); /* Another processor has written them. */
-        kap_entry_set(next++, to, node, (uint32_t)i);
+        kap_by_task_set_entry(next++, to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);
-    if (q->nlatest == q->most)
-        kap_by_task_full(w);
+    if (q->nlatest == q->latest_limit)
+        kap_by_task_run_current(w);
     return i;
 }
 
-void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
+void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
 {
     struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
     const struct kap_line_batch *b = &in->batch;
@@ -480,24 +484,24 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
         kap_worker_begin_entry(w, &in->at);
     else
         w->at.clock_ns = 0;
-    for (struct kap_task *t = w->counted; t; t = t->next_counted)
+    for (struct kap_task *t = w->root_stats_tasks; t; t = t->next_root_stats)
         count_at_root(t, b);
     kap_pin_entry(in->at.clock_ns, in->at.is_resubmitted);
     w->batch = b;
-    kap_already_read_expire(w, in->began_ns);
+    kap_backfill_overlap_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
-        const struct kap_series_route *r = route_of(w, &b->points[i]);
-        if (r->one.n == 1 && is_of_latest_task(&w->by_task, r->one.branch) && !w->reads && r->one.version) {
-            i = continue_task(w, b, i);
+        const struct kap_series_route *r = get_route(w, &b->points[i]);
+        if (r->one.n == 1 && is_of_current_task(&w->by_task, r->one.branch) && !w->backfilled_tasks && r->one.version) {
+            i = queue_for_current_task(w, b, i);
             continue;
         }
         const struct kap_target *targets = kap_route_targets(r);
         for (uint32_t k = 0; k < r->one.n; k++)
-            if (!w->reads || !kap_already_read(w, targets[k].branch, i))
-                take_in(w, &targets[k], i);
+            if (!w->backfilled_tasks || !kap_backfill_overlap_has(w, targets[k].branch, i))
+                queue_point(w, &targets[k], i);
         i++;
     }
-    kap_by_task_run(w);
+    kap_by_task_run_all(w);
     w->batch = NULL;
     kap_pin_entry(0, false);
     atomic_store_explicit(&w->logged_ns, in->logged_ns, memory_order_release);
@@ -506,7 +510,7 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     atomic_fetch_sub(&w->queued_bytes, in->bytes);
     struct kap_engine *e = w->engine;
     kap_input_unref(in);
-    kap_input_wake(e, w);
+    kap_input_wake_writers(e, w);
 }
 
 /* ---- tasks ---- */
@@ -521,17 +525,17 @@ struct wake {
 static void run_wake(struct kap_worker *w, struct kap_msg *m)
 {
     struct wake *k = (struct wake *)(void *)m;
-    struct kap_task *t = kap_worker_task(w, kap_strn(k->id, k->n), k->seq);
+    struct kap_task *t = kap_worker_find_task(w, kap_strn(k->id, k->n), k->seq);
     kap_free(k);
     if (!t)
         return;
     kap_instance_wake(t->instance);
-    if (atomic_load(&t->instance->failed))
-        kap_worker_task_failed(w, t);
+    if (atomic_load(&t->instance->has_failed))
+        kap_worker_end_failed_task(w, t);
 }
 
 /* A node of the task is called from outside; the task may be gone when the worker comes to it. */
-static void call_in(void *ctx)
+static void send_wake(void *ctx)
 {
     const struct kap_task *t = ctx;
     struct wake *k = kap_calloc(1, sizeof *k + t->id.n + 1);
@@ -549,8 +553,8 @@ void kap_worker_attach_task(struct kap_task *t)
     t->instance->find_refused_write = kap_task_find_refused_write;
     t->instance->find_input_lag = kap_task_find_input_lag;
     t->instance->timers_ctx = t;
-    t->instance->timers_moved = instance_timers_moved;
-    kap_instance_attach(t->instance, call_in, t);
+    t->instance->on_timers_changed = on_timers_changed;
+    kap_instance_attach(t->instance, send_wake, t);
 }
 
 void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
@@ -561,11 +565,11 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
     /* Another thread has opened its nodes, and the clock may have been set since. */
     if (t->instance && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
         kap_instance_clock_set_back(t->instance, t->wall_ahead_ns - w->wall_ahead_ns);
-    t->is_added = true;
-    into_timers(w, t);
-    if (t->is_counted) {
-        t->next_counted = w->counted;
-        w->counted = t;
+    t->is_admitted = true;
+    add_to_timer_heap(w, t);
+    if (t->has_root_stats) {
+        t->next_root_stats = w->root_stats_tasks;
+        w->root_stats_tasks = t;
     }
     w->version++;
 }
@@ -573,26 +577,26 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
 {
     for (size_t i = 0; i < t->nbranches; i++) {
-        if (t->is_added)
+        if (t->is_admitted)
             kap_index_remove(w->index, t->branches[i]);
-        t->branches[i]->dead = true;
+        t->branches[i]->is_dead = true;
         branch_unref(t->branches[i]);
     }
     kap_free((void *)t->branches);
     t->branches = NULL;
     t->nbranches = 0;
-    for (struct kap_task **at = &w->counted; *at; at = &(*at)->next_counted) {
+    for (struct kap_task **at = &w->root_stats_tasks; *at; at = &(*at)->next_root_stats) {
         if (*at != t)
             continue;
-        *at = t->next_counted;
+        *at = t->next_root_stats;
         break;
     }
     if (t->budget.report_at_ns)
         kap_problem_end(KAP_PROBLEM_GROUPS_REFUSED, t->id);
-    kap_already_read_end(w, t);
-    out_of_timers(w, t);
+    kap_backfill_overlap_end(w, t);
+    remove_from_timer_heap(w, t);
     if (t->instance) {
-        t->instance->timers_moved = NULL;
+        t->instance->on_timers_changed = NULL;
         t->instance->admit_group = NULL;
         kap_instance_attach(t->instance, NULL, NULL);
     }
@@ -608,17 +612,17 @@ static void bundle_alerts(const struct kap_worker *w, bool open)
         s->alert_bundle(s->ctx, open);
 }
 
-static void look_for_quiet(struct kap_worker *w, bool busy)
+static void update_idle(struct kap_worker *w, bool has_messages)
 {
-    if (w->quiet && !busy)
+    if (w->is_idle && !has_messages)
         return;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    if (busy) {
-        w->quiet = false;
+    if (has_messages) {
+        w->is_idle = false;
         w->last_message_ns = now_ns;
-    } else if (now_ns - w->last_message_ns >= QUIET_NS) {
-        w->quiet = true;
-        kap_input_quiet(w->engine);
+    } else if (now_ns - w->last_message_ns >= IDLE_NS) {
+        w->is_idle = true;
+        kap_input_shrink_pool(w->engine);
     }
 }
 
@@ -629,7 +633,7 @@ struct kap_worker *kap_worker_self(void)
     return self;
 }
 
-static void *work(void *arg)
+static void *run_worker(void *arg)
 {
     struct kap_worker *w = self = (struct kap_worker *)arg;
     struct kap_watched_thread watched = { .name = "a worker", .fatal_s = FATAL_S };
@@ -638,15 +642,15 @@ static void *work(void *arg)
         const int64_t aging_in_ns = kap_worker_age_groups(w);
         const int64_t next_ns = fire_timers(w);
         /* Points that arrive before a timer is due must not wait for it. */
-        const bool gathers = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
-                             (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
-        struct kap_msg *m = take(w, next_ns, aging_in_ns, gathers, &quit);
+        const bool should_gather = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
+                                   (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
+        struct kap_msg *m = take_messages(w, next_ns, aging_in_ns, should_gather, &quit);
         had_input = false;
-        look_for_quiet(w, m != NULL);
+        update_idle(w, m != NULL);
         follow_clock(w); /* before a message sets the first timer */
         while (m) {
             struct kap_msg *next = m->next;
-            had_input |= m->run == kap_worker_input;
+            had_input |= m->run == kap_worker_process_input;
             bundle_alerts(w, true);
             m->run(w, m);
             bundle_alerts(w, false);
@@ -677,7 +681,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     w->aged_ns = w->swept_ns = kap_clock_mono(e->clock);
     w->index = kap_index_new();
     kap_by_task_init(&w->by_task);
-    kap_heap_init(&w->timers, timer_cmp, timer_moved);
+    kap_heap_init(&w->timers, timer_cmp, on_heap_index_changed);
     kap_mutex_init(&w->lock, "engine/worker");
     kap_mutex_init(&w->published_lock, "engine/worker:published");
     pthread_cond_init(&w->published, NULL);
@@ -688,7 +692,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     pthread_condattr_destroy(&attr);
     char name[16];
     snprintf(name, sizeof name, "worker %u", number);
-    const int rc = kap_thread_start(&w->thread, name, work, w);
+    const int rc = kap_thread_start(&w->thread, name, run_worker, w);
     if (rc == 0)
         return KAP_OK;
     kap_index_free(w->index);
@@ -700,7 +704,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
 void kap_worker_stop(struct kap_worker *w)
 {
     kap_lock(&w->lock);
-    w->quit = true;
+    w->should_quit = true;
     kap_unlock(&w->lock);
     pthread_cond_signal(&w->ready);
     kap_thread_join(w->thread);

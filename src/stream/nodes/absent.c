@@ -48,7 +48,7 @@ static bool has_deadman(const struct kap_graph *g)
     return false;
 }
 
-struct kap_absent kap_absent_of_counts(const struct kap_graph_node *node)
+struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *node)
 {
     const struct kap_query *q = node->config;
     struct kap_absent absent = { KAP_ABSENT_NONE };
@@ -59,13 +59,13 @@ struct kap_absent kap_absent_of_counts(const struct kap_graph_node *node)
         return absent;
     if (is_counted_below(node))
         absent.fill = KAP_ABSENT_EMPTY;
-    else if (kap_influxql_only_counts(influxql))
+    else if (kap_influxql_has_only_counts(influxql))
         absent = (struct kap_absent){ KAP_ABSENT_VALUE, kap_value_i(0) };
     kap_influxql_free(influxql);
     return absent;
 }
 
-static struct kap_absent absent_of(const struct kap_graph_node *node)
+static struct kap_absent get_effective_option(const struct kap_graph_node *node)
 {
     const struct kap_absent given = node->type == &kap_node_query ? ((const struct kap_query *)node->config)->absent
                                     : node->type == &kap_node_query_prom
@@ -73,7 +73,7 @@ static struct kap_absent absent_of(const struct kap_graph_node *node)
                                         : ((const struct kap_query_flux *)node->config)->absent;
     if (given.fill != KAP_ABSENT_UNSET)
         return given;
-    return node->graph->defaults.fill_absent_counts ? kap_absent_of_counts(node)
+    return node->graph->defaults.fill_absent_counts ? kap_absent_default_for_counts(node)
                                                     : (struct kap_absent){ KAP_ABSENT_NONE };
 }
 
@@ -89,16 +89,16 @@ struct series {
     const struct kap_sym *name;
     struct kap_field *fields; /* all numeric ones that it has had; only their types count */
     uint32_t nfields;
-    bool returned;     /* by the present response */
-    bool is_absent;    /* from the latest one */
-    int64_t absent_ns; /* since then */
+    bool is_in_response;     /* by the present response */
+    bool is_absent;          /* from the latest one */
+    int64_t absent_since_ns; /* since then */
 };
 
 static enum kap_status open_query(struct kap_node *n, void *state, struct kap_error *err)
 {
     const struct kap_graph_node *node = kap_node_graph(n);
     struct state *s = state;
-    s->absent = absent_of(node);
+    s->absent = get_effective_option(node);
     if (node->type != &kap_node_query)
         return node->type->run->open ? node->type->run->open(n, NULL, err) : KAP_OK;
     s->query = node->config;
@@ -131,16 +131,16 @@ static void note_field(struct kap_node *n, struct series *s, const struct kap_sy
     s->fields[i] = (struct kap_field){ .key = key, .v = { .type = type } };
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct series *s = gs;
     s->name = b->name;
-    s->returned = true;
+    s->is_in_response = true;
     s->is_absent = false;
     kap_emit_begin(n, b);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
         note_field(n, gs, p->fields[i].key, p->fields[i].v.type);
@@ -150,17 +150,17 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
 /* --- the end of a response --- */
 
 /* A query without tags has one series, which is known without having been returned. */
-static void know_only_series(struct kap_node *n, const struct state *s)
+static void add_only_series(struct kap_node *n, const struct state *s)
 {
     struct kap_str name;
-    if (!s->query || s->query->ndims > s->query->ntimes || !kap_influxql_measurement(s->influxql, &name))
+    if (!s->query || s->query->ndims > s->query->ntimes || !kap_influxql_get_measurement(s->influxql, &name))
         return;
     const struct kap_dims dims = { .by_name = s->query->group_by.by_name };
     struct kap_group *g = kap_groups_get(kap_node_groups(n), &dims, kap_sym(name), kap_tags_empty);
     struct series *only = kap_node_group_state(n, g);
     struct kap_influxql_column column;
     only->name = kap_sym(name);
-    for (size_t i = 0; kap_influxql_column(s->influxql, i, kap_node_scratch(n), &column); i++)
+    for (size_t i = 0; kap_influxql_get_column(s->influxql, i, kap_node_scratch(n), &column); i++)
         if (column.name.n)
             note_field(n, only, kap_sym(column.name), column.is_count ? KAP_INT : s->absent.value.type);
     kap_group_unref(kap_node_groups(n), g);
@@ -172,7 +172,7 @@ struct times {
     uint32_t n;
 };
 
-static struct times times_of(const struct state *s, int64_t stop_ns)
+static struct times compute_times(const struct state *s, int64_t stop_ns)
 {
     struct times t = { stop_ns, 0, stop_ns, 1 };
     if (!s->query || s->query->period_ns <= 0 || __builtin_sub_overflow(stop_ns, s->query->period_ns, &t.first_ns))
@@ -195,7 +195,7 @@ static struct times times_of(const struct state *s, int64_t stop_ns)
 }
 
 /* A field keeps its type, so that expressions that fit its real values fit this one. */
-static struct kap_value value_as(struct kap_value v, enum kap_type type)
+static struct kap_value convert_value(struct kap_value v, enum kap_type type)
 {
     if (type == KAP_FLOAT && v.type == KAP_INT)
         return kap_value_f((double)v.i);
@@ -203,21 +203,21 @@ static struct kap_value value_as(struct kap_value v, enum kap_type type)
     return type == KAP_INT && is_whole ? kap_value_i((int64_t)v.f) : v;
 }
 
-static void emit(struct kap_node *n, const struct state *s, const struct series *of, struct kap_group *g,
-                 const struct times *t)
+static void emit_substitute(struct kap_node *n, const struct state *s, const struct series *series, struct kap_group *g,
+                            const struct times *t)
 {
-    const uint32_t npoints = s->absent.fill == KAP_ABSENT_VALUE && of->nfields ? t->n : 0;
-    KAP_AUTO_FREE struct kap_field *fields = KAP_ARRAY(struct kap_field, of->nfields + 1);
-    for (uint32_t i = 0; i < of->nfields; i++)
-        fields[i] = (struct kap_field){ .key = of->fields[i].key,
-                                        .v = value_as(s->absent.value, of->fields[i].v.type) };
-    const struct kap_batch_begin b = { t->batch_ns, of->name, g, npoints };
+    const uint32_t npoints = s->absent.fill == KAP_ABSENT_VALUE && series->nfields ? t->n : 0;
+    KAP_AUTO_FREE struct kap_field *fields = KAP_ARRAY(struct kap_field, series->nfields + 1);
+    for (uint32_t i = 0; i < series->nfields; i++)
+        fields[i] = (struct kap_field){ .key = series->fields[i].key,
+                                        .v = convert_value(s->absent.value, series->fields[i].v.type) };
+    const struct kap_batch_begin b = { t->batch_ns, series->name, g, npoints };
     struct kap_point p = { .db = kap_sym_empty,
                            .rp = kap_sym_empty,
-                           .name = of->name,
+                           .name = series->name,
                            .tags = g->tags,
                            .group = g,
-                           .nfields = of->nfields,
+                           .nfields = series->nfields,
                            .fields = fields };
     kap_emit_begin(n, &b);
     for (uint32_t i = 0; i < npoints; i++) {
@@ -227,32 +227,32 @@ static void emit(struct kap_node *n, const struct state *s, const struct series 
     kap_emit_end(n, &b);
 }
 
-static void answered(struct kap_node *n, void *state, int64_t stop_ns)
+static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
 {
     const struct state *s = state;
-    const struct times times = times_of(s, stop_ns);
+    const struct times times = compute_times(s, stop_ns);
     struct kap_group *g;
     uint32_t at = 0;
     if (!kap_node_next_group(n, &at, &g, NULL))
-        know_only_series(n, s);
+        add_only_series(n, s);
     for (at = 0; kap_node_next_group(n, &at, &g, NULL);) {
-        struct series *of = kap_node_group_state(n, g);
-        if (of->returned) {
-            of->returned = false;
+        struct series *series = kap_node_group_state(n, g);
+        if (series->is_in_response) {
+            series->is_in_response = false;
             continue;
         }
-        if (!of->is_absent || stop_ns < of->absent_ns)
-            of->absent_ns = stop_ns;
-        of->is_absent = true;
-        emit(n, s, of, g, &times);
-        if (g->tags->n && (uint64_t)stop_ns - (uint64_t)of->absent_ns >= FORGET_NS)
+        if (!series->is_absent || stop_ns < series->absent_since_ns)
+            series->absent_since_ns = stop_ns;
+        series->is_absent = true;
+        emit_substitute(n, s, series, g, &times);
+        if (g->tags->n && (uint64_t)stop_ns - (uint64_t)series->absent_since_ns >= FORGET_NS)
             kap_node_forget_group(n, g);
     }
 }
 
 /* --- snapshots --- */
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct series *s = gs;
     if (!g || !s->name)
@@ -260,7 +260,7 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     kap_snap_sym(&w, s->name);
     kap_snap_byte(&w, s->is_absent);
-    kap_snap_i64(&w, s->absent_ns);
+    kap_snap_i64(&w, s->absent_since_ns);
     kap_snap_u64(&w, s->nfields);
     for (uint32_t i = 0; i < s->nfields; i++) {
         kap_snap_sym(&w, s->fields[i].key);
@@ -268,8 +268,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
     }
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct series *s = gs;
     struct kap_snap r;
@@ -280,7 +280,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     const struct kap_sym *name = kap_snap_get_sym(&r);
     s->name = name ? name : kap_sym_empty;
     s->is_absent = kap_snap_get_byte(&r) != 0;
-    s->absent_ns = kap_snap_get_i64(&r);
+    s->absent_since_ns = kap_snap_get_i64(&r);
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
         const struct kap_sym *key = kap_snap_get_sym(&r);
         const bool is_int = kap_snap_get_byte(&r) != 0;
@@ -302,15 +302,15 @@ static const struct kap_node_run run = {
     .open = open_query,
     .close = close_query,
     .group_close = close_series,
-    .begin = begin,
-    .batch_point = batch_point,
-    .answered = answered,
-    .save = save,
-    .load = load,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end_response = on_end_response,
+    .save = save_state,
+    .load = load_state,
     .counters = kap_query_counters,
 };
 
 const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node)
 {
-    return absent_of(node).fill == KAP_ABSENT_NONE ? node->type->run : &run;
+    return get_effective_option(node).fill == KAP_ABSENT_NONE ? node->type->run : &run;
 }

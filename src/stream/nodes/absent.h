@@ -29,7 +29,7 @@ enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const stru
     }
 
 /* What [task] fill-absent-counts would do for a query node: it applies to queries that count for alerts. */
-struct kap_absent kap_absent_of_counts(const struct kap_graph_node *node);
+struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *node);
 
 /* For kap_node_run.variant and .load of these nodes. The latter skips a state that was saved while the option was on. */
 const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node);

@@ -14,11 +14,11 @@
 #include "lang/pipeline/handler.h"
 
 #define DEFAULT_HISTORY 21
-#define UPDATE_NS (5 * KAP_MINUTE) /* between the events that only bring new annotations */
+#define ANNOTATION_UPDATE_NS (5 * KAP_MINUTE) /* between the events that only bring new annotations */
 
 const char alert_default_message[] = "{{ .ID }} is {{ .Level }}", alert_default_details[] = "{{ json . }}";
 
-static void init(void *config)
+static void init_config(void *config)
 {
     *(struct config *)config = (struct config){
         .id = KAP_STR(KAP_ALERT_DEFAULT_ID),
@@ -45,7 +45,7 @@ static enum kap_status set_state_changes(void *config, struct kap_arena *arena, 
     if (nargs == 1)
         KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "stateChangesOnly", err));
     c->state_changes_only = true;
-    c->max_silence_ns = nargs ? args[0].value.i : 0;
+    c->repeat_interval_ns = nargs ? args[0].value.i : 0;
     return KAP_OK;
 }
 
@@ -71,7 +71,7 @@ static enum kap_status set_inhibit(void *config, struct kap_arena *arena, const 
     KAP_TRY(kap_args_strings(&texts, arena, args, nargs, "inhibit", err));
     if (texts.n == 0)
         return kap_fail(err, KAP_EINVAL, "inhibit expects a category");
-    c->inhibits = KAP_ARENA_ROOM(arena, c->inhibits, c->ninhibits);
+    c->inhibits = KAP_ARENA_GROW(arena, c->inhibits, c->ninhibits);
     c->inhibits[c->ninhibits++] = (struct inhibit){ texts.v[0], { texts.v + 1, texts.n - 1 } };
     return KAP_OK;
 }
@@ -94,7 +94,7 @@ static enum kap_status set_from_labels(void *config, struct kap_arena *arena, co
 {
     struct config *c = config;
     c->from_labels = c->state_changes_only = true;
-    c->max_silence_ns = c->max_silence_ns ? c->max_silence_ns : UPDATE_NS;
+    c->repeat_interval_ns = c->repeat_interval_ns ? c->repeat_interval_ns : ANNOTATION_UPDATE_NS;
     return nargs ? kap_fail(err, KAP_EINVAL, "fromLabels expects no arguments") : KAP_OK;
 }
 
@@ -194,7 +194,7 @@ bool kap_alert_recovers_on_error(const struct kap_graph_node *alert)
     return has_condition && !c->has_keep_level && !alert_keeps_level(alert);
 }
 
-void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *when)
+void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *when)
 {
     ((struct config *)alert->config)->when = when;
 }
@@ -203,7 +203,7 @@ static enum kap_status check_from_labels(const struct kap_graph_node *node, stru
 {
     const struct config *c = node->config;
     struct config plain;
-    init(&plain);
+    init_config(&plain);
     if (node->parents[0]->type != &kap_node_rule)
         return kap_fail(err, KAP_EINVAL, "an alert with fromLabels must follow rule directly");
     if (!kap_str_eq(c->id, plain.id) || !kap_str_eq(c->message, plain.message) ||
@@ -213,7 +213,7 @@ static enum kap_status check_from_labels(const struct kap_graph_node *node, stru
     return KAP_OK;
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->from_labels)
         KAP_TRY(check_from_labels(node, err));
@@ -231,8 +231,8 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
     const struct config *c = node->config;
     for (size_t i = 0; i < node->nhandlers; i++) {
         const struct kap_graph_handler *h = &node->handlers[i];
-        if (h->type->gone)
-            return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, h->type->gone);
+        if (h->type->discontinued_warning)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, h->type->discontinued_warning);
         const char *why = h->type->precheck ? h->type->precheck(h->options, NULL) : NULL;
         if (why)
             return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, why);
@@ -251,9 +251,9 @@ const struct kap_node_type kap_node_alert = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .init = init,
+    .init = init_config,
     .props = props,
-    .check = check,
+    .check = check_config,
     .precheck = precheck,
     .has_handlers = true,
     .run = &alert_run,

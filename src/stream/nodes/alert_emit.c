@@ -1,7 +1,8 @@
 /* Emits data, with the tags and fields that the node adds. */
 #include "stream/nodes/alert_impl.h"
 
-static const struct kap_tags *annotated_tags(struct state *s, const struct kap_tags *tags, const struct kap_event *ev)
+static const struct kap_tags *make_annotated_tags(struct state *s, const struct kap_tags *tags,
+                                                  const struct kap_event *ev)
 {
     const struct config *c = s->cfg;
     kap_tag_buf_copy(&s->tags, tags);
@@ -12,7 +13,7 @@ static const struct kap_tags *annotated_tags(struct state *s, const struct kap_t
     return kap_tag_buf_tags(&s->tags);
 }
 
-static struct kap_point annotated_fields(struct state *s, const struct kap_point *p, const struct kap_event *ev)
+static struct kap_point annotate_fields(struct state *s, const struct kap_point *p, const struct kap_event *ev)
 {
     const struct config *c = s->cfg;
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
@@ -29,12 +30,12 @@ static struct kap_point annotated_fields(struct state *s, const struct kap_point
 
 void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_event *ev)
 {
-    struct kap_point q = s->annotates_fields ? annotated_fields(s, p, ev) : *p;
+    struct kap_point q = s->annotates_fields ? annotate_fields(s, p, ev) : *p;
     if (!s->annotates_tags) {
         kap_emit_point(n, &q);
         return;
     }
-    q.tags = annotated_tags(s, p->tags, ev);
+    q.tags = make_annotated_tags(s, p->tags, ev);
     q.group = kap_regroup(n, p->group, p->name, q.tags);
     kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
@@ -44,13 +45,13 @@ void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_poin
 static void pass_batch_point(struct kap_node *n, struct state *s, const struct kap_point *p, struct kap_group *group,
                              const struct kap_event *ev)
 {
-    struct kap_point q = s->annotates_fields ? annotated_fields(s, p, ev) : *p;
+    struct kap_point q = s->annotates_fields ? annotate_fields(s, p, ev) : *p;
     q.group = group;
     if (!s->annotates_tags) {
         kap_emit_batch_point(n, &q);
         return;
     }
-    q.tags = annotated_tags(s, p->tags, ev);
+    q.tags = make_annotated_tags(s, p->tags, ev);
     kap_emit_batch_point(n, &q);
     kap_tags_unref(q.tags);
 }
@@ -60,7 +61,7 @@ void alert_pass_batch(struct kap_node *n, struct state *s, const struct kap_even
     struct kap_batch_begin b = s->batch.begin;
     struct kap_group *regrouped = NULL;
     if (s->annotates_tags) {
-        const struct kap_tags *tags = annotated_tags(s, b.group->tags, ev);
+        const struct kap_tags *tags = make_annotated_tags(s, b.group->tags, ev);
         b.group = regrouped = kap_batch_regroup(n, b.group, b.name, tags);
         kap_tags_unref(tags);
     }

@@ -32,7 +32,7 @@ static const struct kap_graph_node *find_node(const struct kap_graph *g, struct 
 static void write_fields(const struct kap_expr *condition, const struct kap_event *ev, struct kap_buf *out)
 {
     struct kap_columns read = { 0 };
-    kap_columns_expr(&read, condition);
+    kap_columns_add_expr(&read, condition);
     for (size_t i = 0; i < ev->nfields; i++) {
         const struct kap_value *v = &ev->fields[i].v;
         if (!kap_columns_has(&read, ev->fields[i].key) ||
@@ -71,7 +71,7 @@ static const struct kap_reduce_config *find_function(const struct kap_graph_node
 /* Appends "used is ". Names that the user has not chosen, such as "mean" and "emitted", do not say what was measured. */
 static void write_subject(const struct kap_graph_node *alert, const struct kap_comparison *c, struct kap_buf *out)
 {
-    const struct kap_str field = c->left->kind == KAP_EXPR_REFERENCE ? c->left->name : KAP_STR("");
+    const struct kap_str field = c->measured->kind == KAP_EXPR_REFERENCE ? c->measured->name : KAP_STR("");
     const int64_t interval_ns = kap_str_is(field, "emitted") ? find_deadman_interval(alert) : 0;
     const struct kap_reduce_config *function = find_function(alert, field);
     if (interval_ns) {

@@ -5,9 +5,9 @@
 
 #include <ctype.h>
 
-void kap_alert_only_fields(struct kap_graph_node *alert, const struct kap_columns *of_handlers)
+void kap_alert_limit_fields(struct kap_graph_node *alert, const struct kap_columns *handler_columns)
 {
-    ((struct config *)alert->config)->event_columns = of_handlers;
+    ((struct config *)alert->config)->event_columns = handler_columns;
 }
 
 struct kap_str kap_alert_category(const struct kap_graph_node *alert)
@@ -20,7 +20,8 @@ struct kap_str kap_alert_topic(const struct kap_graph_node *alert)
     return ((const struct config *)alert->config)->topic;
 }
 
-void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+void alert_visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
+                             void *ctx)
 {
     const struct config *cfg = node->config;
     for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
@@ -34,7 +35,7 @@ void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, 
 }
 
 /* The name in `.name` or ` "name"` at the beginning of the text; "": it begins with something else. */
-static struct kap_str field_at(struct kap_str text)
+static struct kap_str parse_field_name(struct kap_str text)
 {
     size_t n = 1;
     if (text.n && text.p[0] == '.') {
@@ -49,14 +50,14 @@ static struct kap_str field_at(struct kap_str text)
 }
 
 /* Any other use of .Fields than with a constant name may read all. */
-static void add_template(struct kap_columns *c, struct kap_str text)
+static void add_template_fields(struct kap_columns *c, struct kap_str text)
 {
     static const char word[] = ".Fields";
     const char *at;
     while (text.n && (at = memmem(text.p, text.n, word, sizeof word - 1)) != NULL) {
         at += sizeof word - 1;
         text = kap_strn(at, text.n - (size_t)(at - text.p));
-        const struct kap_str name = field_at(text);
+        const struct kap_str name = parse_field_name(text);
         if (name.n)
             kap_columns_add(c, kap_sym(name));
         else
@@ -64,12 +65,12 @@ static void add_template(struct kap_columns *c, struct kap_str text)
     }
 }
 
-static void add_expression(void *ctx, const struct kap_expr *e)
+static void add_expression_fields(void *ctx, const struct kap_expr *e)
 {
-    kap_columns_expr(ctx, e);
+    kap_columns_add_expr(ctx, e);
 }
 
-void alert_needs(const struct kap_graph_node *node, struct kap_columns *c)
+void alert_add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     c->tags = true;
@@ -78,9 +79,9 @@ void alert_needs(const struct kap_graph_node *node, struct kap_columns *c)
         return;
     for (size_t i = 0; i < cfg->event_columns->n; i++)
         kap_columns_add(c, cfg->event_columns->names[i]);
-    alert_expressions(node, add_expression, c);
-    add_template(c, cfg->message);
-    add_template(c, cfg->details);
+    alert_visit_expressions(node, add_expression_fields, c);
+    add_template_fields(c, cfg->message);
+    add_template_fields(c, cfg->details);
     kap_columns_below(node, c);
 }
 
@@ -101,7 +102,7 @@ bool alert_reads_response(const struct kap_graph_node *alert)
         if (run->response_field)
             reads = run->response_field(node).n > 0 && kap_columns_has(&read, kap_sym(run->response_field(node)));
         else if (run->expressions)
-            run->expressions(node, add_expression, &read);
+            run->expressions(node, add_expression_fields, &read);
         else
             read.all = true;
     }

@@ -33,7 +33,7 @@ struct kap_row *alert_label_event(struct kap_event *ev, const struct kap_point *
             ev->fields[shown.nfields++] = ev->fields[i];
     ev->nfields = shown.nfields;
     ev->from_labels = true;
-    ev->whole_details = false;
+    ev->has_default_details = false;
     kap_labels_set_texts(ev);
     return kap_row_from_point_in(ev->arena, &shown);
 }

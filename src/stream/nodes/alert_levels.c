@@ -21,8 +21,8 @@ struct evaluation {
 };
 
 /* False: it cannot be evaluated. */
-static bool evaluate(struct evaluation *e, struct kap_lambda *l, struct kap_lambda_state *ls, enum kap_level level,
-                     const char *what, bool *ret)
+static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struct kap_lambda_state *ls,
+                               enum kap_level level, const char *what, bool *ret)
 {
     struct kap_error err;
     if (kap_node_predicate(e->node, l, ls, e->point, ret, &err) == KAP_OK) {
@@ -36,146 +36,148 @@ static bool evaluate(struct evaluation *e, struct kap_lambda *l, struct kap_lamb
 }
 
 /* The highest level from `from` down to above `to` whose expression holds; OK: none. */
-static enum kap_level first_match(struct evaluation *e, int from, int to)
+static enum kap_level find_matching_level(struct evaluation *e, int from, int to)
 {
     const struct compiled *c = e->compiled;
     for (int l = from; l > KAP_MAX(to, (int)KAP_LEVEL_OK); l--) {
         bool match;
-        if (c->levels[l] && evaluate(e, c->levels[l], c->level_states[l], (enum kap_level)l, "expression", &match) &&
-            match)
+        if (c->levels[l] &&
+            evaluate_condition(e, c->levels[l], c->level_states[l], (enum kap_level)l, "expression", &match) && match)
             return (enum kap_level)l;
     }
     return KAP_LEVEL_OK;
 }
 
-static enum kap_level next_level(struct evaluation *e, enum kap_level current)
+static enum kap_level compute_next_level(struct evaluation *e, enum kap_level current)
 {
     const struct compiled *c = e->compiled;
-    const enum kap_level higher = first_match(e, KAP_LEVEL_CRITICAL, (int)current - 1);
+    const enum kap_level higher = find_matching_level(e, KAP_LEVEL_CRITICAL, (int)current - 1);
     if (higher != KAP_LEVEL_OK)
         return higher;
     bool reset = true;
     if (c->resets[current] &&
-        evaluate(e, c->resets[current], c->reset_states[current], current, "reset expression", &reset) && !reset)
+        evaluate_condition(e, c->resets[current], c->reset_states[current], current, "reset expression", &reset) &&
+        !reset)
         return current;
-    return first_match(e, current, KAP_LEVEL_OK);
+    return find_matching_level(e, current, KAP_LEVEL_OK);
 }
 
-bool alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
-                    enum kap_level *ret)
+bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
+                          enum kap_level *ret)
 {
     struct evaluation e = { n, s->compiled, p };
-    *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : next_level(&e, current);
+    *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : compute_next_level(&e, current);
     return e.has_result || !e.has_failure;
 }
 
 /* --- state of a group --- */
 
-static double share_of_changes(const struct state *s, const struct alerted *g)
+static double compute_change_share(const struct state *s, const struct alerted *a)
 {
-    const size_t n = s->history;
+    const size_t n = s->history_len;
     double changes = 0, weight = MIN_WEIGHT;
     const double step = (MAX_WEIGHT - weight) / (double)(n - 1);
     for (size_t i = 0; i < n - 1; i++) {
-        const size_t c = (i + g->at) % n, p = (c + n - 1) % n;
-        if (g->history[c] != g->history[p])
+        const size_t c = (i + a->newest) % n, p = (c + n - 1) % n;
+        if (a->history[c] != a->history[p])
             changes += weight;
         weight += step;
     }
     return changes / (double)(n - 1);
 }
 
-static void add_level(const struct state *s, struct alerted *g, enum kap_level level)
+static void add_level(const struct state *s, struct alerted *a, enum kap_level level)
 {
     const struct config *c = s->cfg;
-    g->at = (g->at + 1) % s->history;
-    g->history[g->at] = (uint8_t)level;
+    a->newest = (a->newest + 1) % s->history_len;
+    a->history[a->newest] = (uint8_t)level;
     if (c->use_flapping) {
-        const double share = share_of_changes(s, g);
-        if (g->flapping ? share < c->flap_low : share > c->flap_high)
-            g->flapping = !g->flapping;
+        const double share = compute_change_share(s, a);
+        if (a->is_flapping ? share < c->flap_low : share > c->flap_high)
+            a->is_flapping = !a->is_flapping;
     }
 }
 
 /* Whether an event with an unchanged level has to be repeated. */
-static bool is_expired(const struct kap_node *n, const struct state *s, const struct alerted *g, int64_t time_ns)
+static bool is_repeat_due(const struct kap_node *n, const struct state *s, const struct alerted *a, int64_t time_ns)
 {
     const struct config *c = s->cfg;
-    return c->max_silence_ns != 0 && (!c->from_labels || s->updated_ns > g->last_ns) &&
-           (time_ns - g->last_ns >= c->max_silence_ns || kap_was_ahead(n, g->last_ns, time_ns));
+    return c->repeat_interval_ns != 0 && (!c->from_labels || s->updated_ns > a->last_ns) &&
+           (time_ns - a->last_ns >= c->repeat_interval_ns || kap_was_far_ahead(n, a->last_ns, time_ns));
 }
 
-static void triggered(const struct state *s, struct alerted *g, int64_t time_ns)
+static void note_event_time(const struct state *s, struct alerted *a, int64_t time_ns)
 {
-    g->last_ns = time_ns;
+    a->last_ns = time_ns;
     /* The first event of the alert may have been suppressed by flapping. */
-    if (!g->triggered || g->history[(g->at + s->history - 1) % s->history] == KAP_LEVEL_OK || time_ns < g->first_ns)
-        g->first_ns = time_ns;
-    g->triggered = true;
+    if (!a->has_event || a->history[(a->newest + s->history_len - 1) % s->history_len] == KAP_LEVEL_OK ||
+        time_ns < a->first_ns)
+        a->first_ns = time_ns;
+    a->has_event = true;
 }
 
 static size_t alerted_bytes(const struct state *s)
 {
-    return sizeof(struct alerted) + s->history;
+    return sizeof(struct alerted) + s->history_len;
 }
 
 struct alerted *alert_new_alerted(const struct state *s, const struct group *g)
 {
     struct alerted *a = kap_calloc(1, alerted_bytes(s));
-    a->ends = s->ends ? *s->ends : 0;
-    if (g->is == RECOVERED) {
-        a->triggered = true;
+    a->seen_ends = s->table_ends ? *s->table_ends : 0;
+    if (g->kind == RECOVERED) {
+        a->has_event = true;
         a->first_ns = a->last_ns = g->last_ns;
     }
     return a;
 }
 
-void alert_know_id(const struct state *s, struct alerted *g, struct kap_str id)
+void alert_set_id(const struct state *s, struct alerted *a, struct kap_str id)
 {
-    g->id = kap_str_hash(id);
-    if (s->id_has_tags && !s->constant_id && !g->id_text)
-        g->id_text = kap_strndup(id.p, id.n);
+    a->id = kap_str_hash(id);
+    if (s->id_has_tags && !s->has_constant_id && !a->id_text)
+        a->id_text = kap_strndup(id.p, id.n);
 }
 
-struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, struct group *g)
+struct alerted *alert_ensure_alerted(struct kap_node *n, const struct state *s, struct group *g)
 {
-    if (g->is != ALERTED) {
+    if (g->kind != ALERTED) {
         g->alerted = alert_new_alerted(s, g);
-        g->is = ALERTED;
+        g->kind = ALERTED;
         kap_node_charge(n, (int64_t)alerted_bytes(s));
     }
     return g->alerted;
 }
 
 /* If the alert has ended and its end was sent, only the time is kept. */
-void alert_forget_if_over(struct kap_node *n, const struct state *s, struct group *g)
+void alert_shrink_if_recovered(struct kap_node *n, const struct state *s, struct group *g)
 {
-    if (g->is != ALERTED || s->cfg->use_flapping || alert_current_level(g) != KAP_LEVEL_OK ||
+    if (g->kind != ALERTED || s->cfg->use_flapping || alert_current_level(g) != KAP_LEVEL_OK ||
         g->event_level != KAP_LEVEL_OK || g->alerted->is_adopted)
         return;
     struct alerted *a = g->alerted;
     g->last_ns = a->last_ns;
-    g->is = RECOVERED;
+    g->kind = RECOVERED;
     kap_free(a->id_text);
     kap_free(a);
     kap_node_charge(n, -(int64_t)alerted_bytes(s));
 }
 
-void alert_state_open(struct kap_node *n, const struct state *s, struct group *of)
+void alert_state_open(struct kap_node *n, const struct state *s, struct group *g)
 {
     if (s->cfg->use_flapping)
-        (void)alert_alerted_of(n, s, of);
+        (void)alert_ensure_alerted(n, s, g);
 }
 
-void alert_state_close(struct kap_node *n, const struct state *s, struct group *of)
+void alert_state_close(struct kap_node *n, const struct state *s, struct group *g)
 {
-    if (of->is != ALERTED)
+    if (g->kind != ALERTED)
         return;
-    struct alerted *g = of->alerted;
-    kap_free(g->id_text);
-    kap_free(g);
+    struct alerted *a = g->alerted;
+    kap_free(a->id_text);
+    kap_free(a);
     kap_node_charge(n, -(int64_t)alerted_bytes(s));
-    of->is = FINE;
+    g->kind = ALWAYS_OK;
 }
 
 void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -186,15 +188,15 @@ void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_grou
 void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct state *s = state;
-    kap_eval_samples_forget(&s->judged, kg);
-    struct known_id *known = s->nids ? &s->ids[kg->index & (s->nids - 1)] : NULL;
-    if (known && known->group == kg)
-        kap_alert_id_forget(n, &known->id);
+    kap_eval_samples_forget(&s->samples, kg);
+    struct id_cache_slot *slot = s->id_cache_size ? &s->id_cache[kg->index & (s->id_cache_size - 1)] : NULL;
+    if (slot && slot->group == kg)
+        kap_alert_id_forget(n, &slot->id);
     alert_ids_close(n, s, gs, kg);
     alert_state_close(n, s, gs);
 }
 
-static uint64_t slot_of(struct kap_str id, struct kap_str group)
+static uint64_t make_event_key(struct kap_str id, struct kap_str group)
 {
     return (kap_str_hash(id) ^ kap_str_hash(group) << 1) | 1;
 }
@@ -202,17 +204,17 @@ static uint64_t slot_of(struct kap_str id, struct kap_str group)
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev)
 {
     if (!s->latest) {
-        s->latest = KAP_ARRAY(struct latest, LATEST_SLOTS);
+        s->latest = KAP_ARRAY(struct latest_event, LATEST_SLOTS);
         kap_node_charge(n, LATEST_SLOTS * (int64_t)sizeof *s->latest);
     }
-    const uint64_t id = slot_of(ev->id, ev->group);
-    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level, true };
+    const uint64_t key = make_event_key(ev->id, ev->group);
+    s->latest[(key >> 32) % LATEST_SLOTS] = (struct latest_event){ key, ev->time_ns, ev->duration_ns, ev->level, true };
 }
 
-static struct kap_alert_lookup alert_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                                        struct kap_str event_id)
+static struct kap_alert_lookup make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                           struct kap_str event_id)
 {
-    return (struct kap_alert_lookup){ .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
+    return (struct kap_alert_lookup){ .anonymous = kap_str(s->anonymous_topic ? s->anonymous_topic : ""),
                                       .named = s->cfg->topic,
                                       .task = kap_node_task(n),
                                       .run = kap_node_task_run(n),
@@ -222,29 +224,29 @@ static struct kap_alert_lookup alert_of(struct kap_node *n, const struct state *
 }
 
 /* The state of an ID in its topic. OK: there is none. */
-static struct latest stored_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                               struct kap_str event_id)
+static struct latest_event find_topic_event(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                            struct kap_str event_id)
 {
     const struct kap_services *sv = kap_node_services(n);
-    const struct kap_alert_lookup who = alert_of(n, s, kg, event_id);
+    const struct kap_alert_lookup who = make_lookup(n, s, kg, event_id);
     struct kap_event_state st;
     if (!sv->alert_restore || !sv->alert_restore(sv->ctx, &who, &st))
-        return (struct latest){ .time_ns = INT64_MIN };
-    return (struct latest){ 0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end, st.raised_ns };
+        return (struct latest_event){ .time_ns = INT64_MIN };
+    return (struct latest_event){ 0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end_count, st.raised_ns };
 }
 
 /* The same, or after a later event that the topic does not have yet. */
-static struct latest known_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                              struct kap_str event_id)
+static struct latest_event find_latest_event(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                             struct kap_str event_id)
 {
-    const uint64_t id = slot_of(event_id, kap_group_id(kg));
-    const struct latest stored = stored_of(n, s, kg, event_id);
-    const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
-    return latest && latest->id == id && latest->time_ns >= stored.time_ns ? *latest : stored;
+    const uint64_t key = make_event_key(event_id, kap_group_id(kg));
+    const struct latest_event stored = find_topic_event(n, s, kg, event_id);
+    const struct latest_event *latest = s->latest ? &s->latest[(key >> 32) % LATEST_SLOTS] : NULL;
+    return latest && latest->key == key && latest->time_ns >= stored.time_ns ? *latest : stored;
 }
 
 /* Another replica has raised it for the present entry of the log or the present query, or for a later one. */
-static bool is_raised_since(const struct kap_node *n, const struct latest *known)
+static bool is_raised_since(const struct kap_node *n, const struct latest_event *known)
 {
     return kap_node_has_replicas(n) && known->raised_ns >= kap_node_input_time(n);
 }
@@ -254,11 +256,11 @@ bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_ale
     struct kap_str id;
     if (!alert_event_id(n, s, sub, &id))
         return false;
-    const struct latest known = known_of(n, s, sub->group, id);
+    const struct latest_event known = find_latest_event(n, s, sub->group, id);
     return !known.is_of_run && time_ns <= known.time_ns && is_raised_since(n, &known);
 }
 
-bool alert_replays(const struct kap_node *n)
+bool alert_is_replaying(const struct kap_node *n)
 {
     return n->instance->recovery != KAP_RECOVERY_NONE;
 }
@@ -271,7 +273,7 @@ bool alert_lacks_response(const struct kap_node *n, const struct state *s)
 
 /* The topic has only the latest event of an ID. It lacks the event that follows this one, and one with a later time. But a later
  * time shows nothing if a late point follows, as that point may have caused the topic's event. */
-static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *v, const struct latest *known)
+static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *v, const struct latest_event *known)
 {
     const bool follows = v->after_ns == known->time_ns && v->previous == known->level;
     const bool is_same = v->time_ns == known->time_ns && v->level == known->level;
@@ -279,16 +281,16 @@ static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *
            (v->time_ns > known->time_ns && !n->instance->is_overtaken);
 }
 
-enum replayed { MAY_BE_SENT, WAS_SENT, IS_NEW };
+enum replay_order { MAY_BE_SENT, WAS_SENT, IS_NEW };
 
 /* In a cluster an event has the time of its entry. That orders a replayed event and the topic's, whatever the times of their points
  * are. It does not below a node that waits, which may emit at another entry in a recovery. */
-static bool has_entry(const struct kap_node *n)
+static bool has_entry_times(const struct kap_node *n)
 {
-    return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->waits;
+    return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->emits_async;
 }
 
-static enum replayed compare_entries(const struct kap_instance *instance, struct latest stored)
+static enum replay_order compare_entries(const struct kap_instance *instance, struct latest_event stored)
 {
     if (!stored.is_of_run || !stored.raised_ns)
         return MAY_BE_SENT;
@@ -297,36 +299,37 @@ static enum replayed compare_entries(const struct kap_instance *instance, struct
     return instance->replay.is_entry_time && instance->replay.position_ns > stored.raised_ns ? IS_NEW : MAY_BE_SENT;
 }
 
-bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg,
                         const struct kap_alert_verdict *v, struct kap_event *ev)
 {
-    const struct latest known = known_of(n, s, kg, ev->id);
+    const struct latest_event known = find_latest_event(n, s, kg, ev->id);
     const bool are_stored = kap_node_services(n)->alerts_are_stored;
-    enum replayed place = MAY_BE_SENT;
-    if (has_entry(n)) {
-        place = compare_entries(n->instance, stored_of(n, s, kg, ev->id));
+    enum replay_order order = MAY_BE_SENT;
+    if (has_entry_times(n)) {
+        order = compare_entries(n->instance, find_topic_event(n, s, kg, ev->id));
         ev->sequence = (uint64_t)n->instance->replay.position_ns;
-        ev->is_of_entry = place == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
+        ev->is_of_entry = order == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
     }
     if (n->instance->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
-        of->is_past_topic |= place == IS_NEW || (place == MAY_BE_SENT && is_unsent(n, v, &known));
-    if (of->is_past_topic)
+        g->is_ahead_of_topic |= order == IS_NEW || (order == MAY_BE_SENT && is_unsent(n, v, &known));
+    if (g->is_ahead_of_topic)
         return false;
     /* An old event that the topic lacks was lost. The next live message makes up for it. */
-    if (v->time_ns > known.time_ns && !(of->restored && n->instance->is_overtaken))
-        of->event_level = known.level & 3U;
-    if (of->is != ALERTED)
+    if (v->time_ns > known.time_ns && !(g->is_restored && n->instance->is_overtaken))
+        g->event_level = known.level & 3U;
+    if (g->kind != ALERTED)
         return true;
-    alert_know_id(s, of->alerted, ev->id);
+    alert_set_id(s, g->alerted, ev->id);
     if (v->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
-        of->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
-    alert_forget_if_over(n, s, of);
+        g->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
+    alert_shrink_if_recovered(n, s, g);
     return true;
 }
 
 /* The alert was open before the present message. A query has one batch for each group, and the event of a batch may have an
  * earlier time than the batch. */
-static bool began_before(const struct kap_node *n, const struct state *s, const struct latest *known, int64_t time_ns)
+static bool began_before(const struct kap_node *n, const struct state *s, const struct latest_event *known,
+                         int64_t time_ns)
 {
     if (s->batch.n && known->raised_ns == n->instance->tick_ns)
         return known->duration_ns > 0;
@@ -335,163 +338,166 @@ static bool began_before(const struct kap_node *n, const struct state *s, const 
 
 /* Another replica is ahead, and this one will compute its event itself. With that level an earlier message would be a recovery,
  * and the history would count it twice. */
-static bool is_ahead(const struct kap_node *n, const struct state *s, const struct group *of,
-                     const struct latest *known, int64_t time_ns)
+static bool is_other_replica_ahead(const struct kap_node *n, const struct state *s, const struct group *g,
+                                   const struct latest_event *known, int64_t time_ns)
 {
     /* The other replica has taken the beginning of this alert from the topic, as after the task was enabled, so this one cannot
      * compute it. The event of a window may have the time of any point in it. */
     const int64_t first_ns = s->batch.n ? KAP_MIN(time_ns, s->batch.points[0]->time_ns) : time_ns;
-    if (!of->restored && began_before(n, s, known, first_ns))
+    if (!g->is_restored && began_before(n, s, known, first_ns))
         return false;
     /* The other side of a partition has evaluated this window already. Its event may have the time of any point in it. */
-    const bool is_judged = kap_points_are_resubmitted() && s->batch.n && s->batch.points[0]->time_ns <= known->time_ns;
-    if ((time_ns <= known->time_ns || is_judged) &&
+    const bool is_evaluated = kap_points_are_resubmitted() && s->batch.n &&
+                              s->batch.points[0]->time_ns <= known->time_ns;
+    if ((time_ns <= known->time_ns || is_evaluated) &&
         (kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))))
         return true;
     return known->is_of_run && is_raised_since(n, known) && !began_before(n, s, known, time_ns);
 }
 
 /* Receivers have another level than that of the restored state's latest event. */
-static bool differs_from_topic(const struct group *of, const struct latest *known)
+static bool differs_from_topic(const struct group *g, const struct latest_event *known)
 {
-    return of->restored && known->time_ns != INT64_MIN && known->level != of->event_level;
+    return g->is_restored && known->time_ns != INT64_MIN && known->level != g->event_level;
 }
 
 /* A snapshot has more data than the topic, unless the topic has a later event. That event may have the same time: the recovery
  * of a batch is dated at the beginning of the next one. */
-static bool is_behind_topic(const struct group *of, const struct latest *known)
+static bool is_behind_topic(const struct group *g, const struct latest_event *known)
 {
-    const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
-    if (!of->restored)
+    const int64_t last_ns = g->kind == ALERTED ? g->alerted->last_ns : g->last_ns;
+    if (!g->is_restored)
         return known->level != KAP_LEVEL_OK;
-    return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(of, known));
+    return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(g, known));
 }
 
 /* The other side of a partition has raised the same alert at another time. The replica whose state this is has had points since,
  * and keeps its own times. With the topic's times both replicas would send reminders. */
-static bool has_same_alert(const struct kap_node *n, const struct group *of, const struct latest *known)
+static bool has_same_alert(const struct kap_node *n, const struct group *g, const struct latest_event *known)
 {
-    return kap_node_continues_replica(n) && of->restored && of->is == ALERTED && known->level == of->event_level &&
-           of->alerted->seen_ns >= known->time_ns;
+    return kap_node_continues_replica(n) && g->is_restored && g->kind == ALERTED && known->level == g->event_level &&
+           g->alerted->seen_ns >= known->time_ns;
 }
 
-static int64_t beginning_of(const struct latest *known)
+static int64_t get_alert_begin(const struct latest_event *known)
 {
     const bool has_duration = known->duration_ns >= 0 && known->time_ns > INT64_MIN + known->duration_ns;
     return has_duration ? known->time_ns - known->duration_ns : INT64_MIN;
 }
 
 /* Continues after the topic's event, for a group that is ALERTED. */
-static void adopt(const struct state *s, struct group *of, const struct latest *known)
+static void adopt_event(const struct state *s, struct group *g, const struct latest_event *known)
 {
-    struct alerted *g = of->alerted;
-    g->seen_ns = known->time_ns;
-    add_level(s, g, known->level);
-    triggered(s, g, known->time_ns);
+    struct alerted *a = g->alerted;
+    a->seen_ns = known->time_ns;
+    add_level(s, a, known->level);
+    note_event_time(s, a, known->time_ns);
     /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
-    if (beginning_of(known) != INT64_MIN)
-        g->first_ns = beginning_of(known);
-    g->is_adopted = true;
-    of->event_level = known->level & 3U;
+    if (get_alert_begin(known) != INT64_MIN)
+        a->first_ns = get_alert_begin(known);
+    a->is_adopted = true;
+    g->event_level = known->level & 3U;
 }
 
 /* The first message of an ID: its level is that of the topic. */
-bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                 struct kap_str id, int64_t time_ns)
+bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg,
+                           struct kap_str id, int64_t time_ns)
 {
-    const struct latest known = known_of(n, s, kg, id);
-    if (of->is_past_topic)
+    const struct latest_event known = find_latest_event(n, s, kg, id);
+    if (g->is_ahead_of_topic)
         return true;
-    if (alert_replays(n) && (time_ns <= known.time_ns || (of->restored && n->instance->is_overtaken)))
+    if (alert_is_replaying(n) && (time_ns <= known.time_ns || (g->is_restored && n->instance->is_overtaken)))
         return false;
-    if (is_ahead(n, s, of, &known, time_ns) || has_same_alert(n, of, &known))
+    if (is_other_replica_ahead(n, s, g, &known, time_ns) || has_same_alert(n, g, &known))
         return true;
-    if (!is_behind_topic(of, &known)) {
-        if (differs_from_topic(of, &known)) { /* The next event makes up for those that were lost. */
-            (void)alert_alerted_of(n, s, of);
-            of->event_level = known.level & 3U;
+    if (!is_behind_topic(g, &known)) {
+        if (differs_from_topic(g, &known)) { /* The next event makes up for those that were lost. */
+            (void)alert_ensure_alerted(n, s, g);
+            g->event_level = known.level & 3U;
         }
         return true;
     }
-    struct alerted *g = alert_alerted_of(n, s, of);
-    alert_know_id(s, g, id);
-    adopt(s, of, &known);
-    g->is_inherited = true;
-    alert_forget_if_over(n, s, of);
+    struct alerted *a = alert_ensure_alerted(n, s, g);
+    alert_set_id(s, a, id);
+    adopt_event(s, g, &known);
+    a->is_inherited = true;
+    alert_shrink_if_recovered(n, s, g);
     return true;
 }
 
-void alert_note_level(const struct state *s, struct alerted *g, enum kap_level level, int64_t time_ns)
+void alert_note_level(const struct state *s, struct alerted *a, enum kap_level level, int64_t time_ns)
 {
-    g->seen_ns = time_ns;
-    g->is_inherited = false;
-    add_level(s, g, level);
+    a->seen_ns = time_ns;
+    a->is_inherited = false;
+    add_level(s, a, level);
 }
 
-bool alert_stays_silent(const struct kap_node *n, const struct state *s, const struct group *of, int64_t time_ns)
+bool alert_stays_silent(const struct kap_node *n, const struct state *s, const struct group *g, int64_t time_ns)
 {
-    const struct alerted *g = of->alerted;
-    const bool may_be_ended = s->ends && g->ends != *s->ends;
-    return s->changes_only && !s->cfg->use_flapping && !s->partial.span_ns && !of->has_others &&
-           of->event_level == alert_current_level(of) && of->event_level != KAP_LEVEL_OK && !may_be_ended &&
-           !is_expired(n, s, g, time_ns) && !kap_node_recovers(n);
+    const struct alerted *a = g->alerted;
+    const bool may_be_ended = s->table_ends && a->seen_ends != *s->table_ends;
+    return s->changes_only && !s->cfg->use_flapping && !s->period_warmup.span_ns && !g->has_other_ids &&
+           g->event_level == alert_current_level(g) && g->event_level != KAP_LEVEL_OK && !may_be_ended &&
+           !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
 }
 
 /* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous
  * point, as there are no events during flapping. */
-bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch)
+bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, struct kap_alert_verdict *v,
+                        bool is_batch)
 {
-    if (of->is != ALERTED && v->level == KAP_LEVEL_OK)
+    if (g->kind != ALERTED && v->level == KAP_LEVEL_OK)
         return false;
-    struct alerted *g = alert_alerted_of(n, s, of);
-    v->previous = (enum kap_level)of->event_level;
-    alert_note_level(s, g, v->level, v->time_ns);
-    const bool is_news = v->level != of->event_level, is_ok = v->level == KAP_LEVEL_OK;
-    if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s, g, v->time_ns))))
+    struct alerted *a = alert_ensure_alerted(n, s, g);
+    v->previous = (enum kap_level)g->event_level;
+    alert_note_level(s, a, v->level, v->time_ns);
+    const bool is_changed = v->level != g->event_level, is_ok = v->level == KAP_LEVEL_OK;
+    if (!is_changed && (is_ok || (s->changes_only && !is_repeat_due(n, s, a, v->time_ns))))
         return false;
-    if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
+    if (s->cfg->use_flapping && a->is_flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
         return false;
-    v->after_ns = g->triggered && !g->is_adopted ? g->last_ns : 0;
-    g->is_adopted = false;
-    triggered(s, g, v->time_ns);
-    v->duration_ns = g->last_ns - g->first_ns;
-    of->event_level = v->level & 3U;
+    v->after_ns = a->has_event && !a->is_adopted ? a->last_ns : 0;
+    a->is_adopted = false;
+    note_event_time(s, a, v->time_ns);
+    v->duration_ns = a->last_ns - a->first_ns;
+    g->event_level = v->level & 3U;
     return true;
 }
 
 /* --- ends that the node does not raise --- */
 
-void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub,
-                      int64_t time_ns)
+void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                            int64_t time_ns)
 {
     struct kap_str id;
-    if (of->is != ALERTED || of->event_level == KAP_LEVEL_OK || !s->ends || of->alerted->ends == *s->ends)
+    if (g->kind != ALERTED || g->event_level == KAP_LEVEL_OK || !s->table_ends ||
+        g->alerted->seen_ends == *s->table_ends)
         return;
-    struct alerted *g = of->alerted;
-    const uint32_t ends = *s->ends;
-    const struct latest known = alert_event_id(n, s, sub, &id) ? known_of(n, s, sub->group, id)
-                                                               : (struct latest){ .time_ns = INT64_MIN };
-    const bool is_among_ends = (uint16_t)(known.end - g->ends - 1) < ends - g->ends;
+    struct alerted *a = g->alerted;
+    const uint32_t ends = *s->table_ends;
+    const struct latest_event known = alert_event_id(n, s, sub, &id) ? find_latest_event(n, s, sub->group, id)
+                                                                     : (struct latest_event){ .time_ns = INT64_MIN };
+    const bool is_among_ends = (uint16_t)(known.end_count - a->seen_ends - 1) < ends - a->seen_ends;
     /* Another replica has followed the end first, and has opened the alert again. If it is ahead, a later message looks again.
      * A later beginning alone does not show this, as the other side of a partition may have missed the first points. */
     const bool is_reopened = is_among_ends && kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
-                             beginning_of(&known) > g->first_ns;
+                             get_alert_begin(&known) > a->first_ns;
     if (is_reopened && known.time_ns > time_ns)
         return;
-    g->ends = ends;
+    a->seen_ends = ends;
     if (is_reopened)
-        adopt(s, of, &known);
-    if (known.level != KAP_LEVEL_OK || known.time_ns <= g->last_ns || is_raised_since(n, &known))
+        adopt_event(s, g, &known);
+    if (known.level != KAP_LEVEL_OK || known.time_ns <= a->last_ns || is_raised_since(n, &known))
         return;
-    add_level(s, g, KAP_LEVEL_OK);
-    of->event_level = KAP_LEVEL_OK;
-    g->was_ended = true;
+    add_level(s, a, KAP_LEVEL_OK);
+    g->event_level = KAP_LEVEL_OK;
+    a->was_ended = true;
 }
 
 static void note_open(void *ctx, const struct group *state)
 {
     int64_t *last_ns = ctx;
-    if (state->is == ALERTED && state->event_level != KAP_LEVEL_OK)
+    if (state->kind == ALERTED && state->event_level != KAP_LEVEL_OK)
         *last_ns = KAP_MAX(*last_ns, state->alerted->last_ns);
 }
 
@@ -517,8 +523,8 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     const int64_t last_ns = gs ? find_last_open(s, gs, kg) : INT64_MIN;
     if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule ends its alerts by points. */
         if (!s->compiled)
-            alert_make_ready(n, s);
-        const struct kap_alert_lookup who = alert_of(n, s, kg, KAP_STR(""));
+            alert_compile(n, s);
+        const struct kap_alert_lookup who = make_lookup(n, s, kg, KAP_STR(""));
         sv->alert_end_group(sv->ctx, &who, last_ns);
     }
     kap_emit_delete_group(n, kg);

@@ -52,17 +52,18 @@ static enum kap_status open_topic(struct kap_node *n, struct state *s, struct ka
         (s->cfg->ninhibits == 0 || s->cfg->topic.n)) /* only alerts in a topic inhibit */
         return KAP_OK;
     const struct kap_str scope = sv->scope.n ? sv->scope : KAP_STR("main");
-    s->anonymous = kap_asprintf("%.*s:%.*s:%s", KAP_STR_ARG(scope), KAP_STR_ARG(kap_node_task(n)), kap_node_name(n));
+    s->anonymous_topic = kap_asprintf("%.*s:%.*s:%s", KAP_STR_ARG(scope), KAP_STR_ARG(kap_node_task(n)),
+                                      kap_node_name(n));
     if (sv->alert_open)
-        KAP_TRY(sv->alert_open(sv->ctx, kap_str(s->anonymous), gn, err));
-    s->opened = true;
+        KAP_TRY(sv->alert_open(sv->ctx, kap_str(s->anonymous_topic), gn, err));
+    s->is_topic_open = true;
     return KAP_OK;
 }
 
 static void close_compiled(struct state *s)
 {
     struct compiled *c = KAP_STEAL(s->compiled);
-    kap_eval_samples_close(&s->judged);
+    kap_eval_samples_close(&s->samples);
     if (!c)
         return;
     for (int l = 0; l < LEVELS; l++) {
@@ -81,19 +82,19 @@ void alert_close(struct kap_node *n, void *state)
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
-    if (s->opened && sv->alert_close)
-        sv->alert_close(sv->ctx, kap_str(s->anonymous), kap_node_graph(n));
+    if (s->is_topic_open && sv->alert_close)
+        sv->alert_close(sv->ctx, kap_str(s->anonymous_topic), kap_node_graph(n));
     close_compiled(s);
     kap_batch_clear(kap_node_groups(n), &s->batch);
     kap_free((void *)s->batch.points);
     kap_free(s->latest);
     alert_ids_done(s);
-    kap_map_free(s->counting.seen);
-    kap_free(s->ids); /* the groups have freed their IDs */
+    kap_map_free(s->count_warmup.seen);
+    kap_free(s->id_cache); /* the groups have freed their IDs */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);
     kap_buf_done(&s->labels_id);
-    kap_free(s->anonymous);
+    kap_free(s->anonymous_topic);
 }
 
 /* The order is that in which the reference reports errors. */
@@ -108,36 +109,36 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
     return KAP_OK;
 }
 
-static void open_judged(struct kap_node *n, struct state *s)
+static void open_samples(struct kap_node *n, struct state *s)
 {
-    if (!kap_node_services(n)->hurries) /* replays need no samples for GET /explain */
-        kap_eval_samples_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
-    kap_node_follow(n, kap_eval_samples_follows(&s->judged));
+    if (!kap_node_services(n)->is_fast_forward) /* replays need no samples for GET /explain */
+        kap_eval_samples_open(&s->samples, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
+    kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
 
 enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
     const struct config *c = s->cfg = kap_node_config(n);
-    s->history = (size_t)KAP_MIN(KAP_MAX(c->history, 2), MAX_HISTORY);
+    s->history_len = (size_t)KAP_MIN(KAP_MAX(c->history, 2), MAX_HISTORY);
     s->keeps_level = alert_keeps_level(kap_node_graph(n));
     s->id_has_tags = alert_id_has_tags(c->id);
-    s->ends = kap_node_services(n)->alert_ends;
+    s->table_ends = kap_node_services(n)->alert_end_count;
     s->annotates_tags = c->level_tag.n || c->id_tag.n;
     s->annotates_fields = c->level_field.n || c->id_field.n || c->duration_field.n || c->message_field.n;
     s->sequence = (uint64_t)kap_node_now(n); /* increases across restarts as well */
-    s->judged.from_ns = INT64_MAX;
+    s->samples.from_ns = INT64_MAX;
     const enum kap_status status = open_parts(n, s, err);
     if (status != KAP_OK) {
         alert_close(n, s);
         return status;
     }
-    open_judged(n, s);
+    open_samples(n, s);
     close_compiled(s);
     return KAP_OK;
 }
 
-static const struct kap_sym *rule_of(struct kap_node *n, const struct config *c)
+static const struct kap_sym *intern_rule(struct kap_node *n, const struct config *c)
 {
     KAP_AUTO_BUF struct kap_buf inhibits = { 0 };
     for (size_t i = 0; i < c->ninhibits; i++)
@@ -146,11 +147,11 @@ static const struct kap_sym *rule_of(struct kap_node *n, const struct config *c)
                                                      .node = kap_str(kap_node_name(n)),
                                                      .run = kap_node_task_run(n),
                                                      .topic = c->topic,
-                                                     .hashes = kap_rule_hashes_of(kap_node_graph(n)),
+                                                     .hashes = kap_rule_compute_hashes(kap_node_graph(n)),
                                                      .inhibits = kap_buf_str(&inhibits) });
 }
 
-void alert_make_ready(struct kap_node *n, struct state *s)
+void alert_compile(struct kap_node *n, struct state *s)
 {
     const struct config *c = s->cfg;
     struct kap_error err;
@@ -159,11 +160,11 @@ void alert_make_ready(struct kap_node *n, struct state *s)
         kap_node_fail(n, "%s", err.msg);
         return;
     }
-    s->compiled->texts.topic = c->topic.n ? c->topic : kap_str(s->anonymous ? s->anonymous : "");
-    s->compiled->topic = s->anonymous ? kap_sym_c(s->anonymous) : kap_sym(c->topic);
-    s->compiled->rule = rule_of(n, c);
+    s->compiled->texts.topic = c->topic.n ? c->topic : kap_str(s->anonymous_topic ? s->anonymous_topic : "");
+    s->compiled->topic = s->anonymous_topic ? kap_sym_c(s->anonymous_topic) : kap_sym(c->topic);
+    s->compiled->rule = intern_rule(n, c);
     s->compiled->category = kap_sym(c->category);
     s->compiled->reads_response = alert_reads_response(kap_node_graph(n));
-    s->constant_id = kap_template_constant(s->compiled->texts.id, &id);
-    open_judged(n, s);
+    s->has_constant_id = kap_template_is_constant(s->compiled->texts.id, &id);
+    open_samples(n, s);
 }

@@ -54,14 +54,14 @@ static bool emits_only_group_tags(const struct kap_graph_node *node)
 
 static bool may_add_any_tag(const struct kap_graph_node *node)
 {
-    return node->type->any_options || strcmp(node->type->kind, "udf") == 0 || node->type == &kap_node_alert ||
+    return node->type->accepts_any_option || strcmp(node->type->kind, "udf") == 0 || node->type == &kap_node_alert ||
            (node->type == &kap_node_join && kap_graph_node_get_texts(node, "on").n);
 }
 
 static void add_names(struct kap_strings *to, const struct kap_str *names, size_t n, struct kap_arena *arena)
 {
     for (size_t i = 0; i < n; i++) {
-        to->v = KAP_ARENA_ROOM(arena, to->v, to->n);
+        to->v = KAP_ARENA_GROW(arena, to->v, to->n);
         to->v[to->n++] = kap_arena_str(arena, names[i]);
     }
 }
@@ -108,8 +108,8 @@ static void find_tags(struct kap_alert_outline *a, const struct kap_graph_node *
             continue;
         add_deleted(a, by->exclude, arena);
         add_names(&a->kept, by->names.v, by->names.n, arena);
-        a->keeps_only = !by->star;
-        if (a->keeps_only)
+        a->has_only_kept = !by->has_star;
+        if (a->has_only_kept)
             return;
         is_reduced = false;
     }
@@ -117,7 +117,7 @@ static void find_tags(struct kap_alert_outline *a, const struct kap_graph_node *
 
 bool kap_alert_drops_tag(const struct kap_alert_outline *a, struct kap_str tag)
 {
-    return has_name(a->deleted, tag) || (a->keeps_only && !has_name(a->kept, tag));
+    return has_name(a->deleted, tag) || (a->has_only_kept && !has_name(a->kept, tag));
 }
 
 /* --- event IDs --- */
@@ -188,13 +188,13 @@ static void describe_node(const struct kap_graph_node *node, struct kap_str task
 /* The order of the tags does not matter. The tags of * depend on the measurement. */
 static uint64_t hash_grouping(const struct kap_group_by *by, uint64_t source)
 {
-    uint64_t hash = by && (by->star || by->by_name) ? ~source * 3 : 0;
+    uint64_t hash = by && (by->has_star || by->by_name) ? ~source * 3 : 0;
     for (size_t i = 0; by && i < by->names.n; i++)
         hash += kap_str_hash(by->names.v[i]);
     return hash;
 }
 
-static void find_id(struct kap_alert_outline *a, const struct kap_graph_node *alert, struct kap_str task)
+static void compute_hashes(struct kap_alert_outline *a, const struct kap_graph_node *alert, struct kap_str task)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, source = { 0 }, filter = { 0 };
     const struct kap_strings given = kap_graph_node_get_texts(alert, "id");
@@ -205,19 +205,20 @@ static void find_id(struct kap_alert_outline *a, const struct kap_graph_node *al
         by = by ? by : find_grouping(node);
     }
     const char *text = kap_buf_str(&id).p;
-    a->source = kap_str_hash(kap_buf_str(&source));
-    const uint64_t group = strstr(text, ".Group") ? hash_grouping(by, a->source) : 0;
-    const uint64_t parts[] = { kap_str_hash(kap_buf_str(&id)), group, strstr(text, ".Name") ? a->source : 0,
+    a->source_hash = kap_str_hash(kap_buf_str(&source));
+    const uint64_t group = strstr(text, ".Group") ? hash_grouping(by, a->source_hash) : 0;
+    const uint64_t parts[] = { kap_str_hash(kap_buf_str(&id)), group, strstr(text, ".Name") ? a->source_hash : 0,
                                strstr(text, ".TaskName") ? kap_str_hash(task) : 0 };
-    a->id = kap_str_hash(kap_strn((const char *)parts, sizeof parts));
-    a->filter = filter.n && (group || strstr(text, ".Tags")) ? kap_str_hash(kap_buf_str(&filter)) : 0;
+    a->id_hash = kap_str_hash(kap_strn((const char *)parts, sizeof parts));
+    a->filter_hash = filter.n && (group || strstr(text, ".Tags")) ? kap_str_hash(kap_buf_str(&filter)) : 0;
 }
 
 /* Rules that select different series of one measurement, such as the hosts of two teams, may have one template. */
 bool kap_alerts_share_ids(const struct kap_alert_outline *a, const struct kap_alert_outline *b)
 {
-    const bool divide_series = a->source == b->source && a->filter && b->filter && a->filter != b->filter;
-    return a->id == b->id && !divide_series && kap_str_eq(a->topic, b->topic);
+    const bool divide_series = a->source_hash == b->source_hash && a->filter_hash && b->filter_hash &&
+                               a->filter_hash != b->filter_hash;
+    return a->id_hash == b->id_hash && !divide_series && kap_str_eq(a->topic, b->topic);
 }
 
 struct kap_task_outline *kap_task_outline_new(const struct kap_graph *g, struct kap_str task)
@@ -240,7 +241,7 @@ struct kap_task_outline *kap_task_outline_new(const struct kap_graph *g, struct 
         struct kap_alert_outline *a = &o->v[o->n++];
         *a = (struct kap_alert_outline){ kap_arena_str(arena, kap_alert_topic(node)), node->line, node->character };
         find_tags(a, node, arena);
-        find_id(a, node, task);
+        compute_hashes(a, node, task);
     }
     return o;
 }

@@ -8,11 +8,11 @@
 struct kap_alert_outline { /* of an alert node with a named topic */
     struct kap_str topic;
     int line, character;
-    bool keeps_only; /* Events have no other tags than `kept`. */
+    bool has_only_kept; /* Events have no other tags than `kept`. */
     struct kap_strings kept, deleted;
-    uint64_t id;     /* a hash of the template of the event ID, with the values that the script gives it */
-    uint64_t source; /* a hash of the measurement */
-    uint64_t filter; /* a hash of the conditions that select series with other event IDs; 0: there are none */
+    uint64_t id_hash;     /* a hash of the template of the event ID, with the values that the script gives it */
+    uint64_t source_hash; /* a hash of the measurement */
+    uint64_t filter_hash; /* a hash of the conditions that select series with other event IDs; 0: there are none */
 };
 
 struct kap_task_outline {

@@ -14,16 +14,16 @@ static const char *const counters[] = { "alerts_triggered",
                                         NULL };
 
 /* Stores a sample for GET /explain. */
-static void note_judged(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level level)
+static void take_sample(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level level)
 {
     struct kap_str id = KAP_STR("");
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
-    if (kap_eval_samples_knows(&s->judged, p->group) || alert_event_id(n, s, &sub, &id))
-        kap_eval_samples_note(&s->judged, p, id, level, kap_node_steps(n));
-    kap_node_follow(n, kap_eval_samples_follows(&s->judged));
+    if (kap_eval_samples_has_series(&s->samples, p->group) || alert_event_id(n, s, &sub, &id))
+        kap_eval_samples_add_point(&s->samples, p, id, level, kap_node_message_cause(n));
+    kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
 
-static bool counts(struct kap_node *n, struct state *s, const struct kap_point *p)
+static bool passes_when_condition(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     bool ret;
     struct kap_error err;
@@ -38,116 +38,116 @@ static bool counts(struct kap_node *n, struct state *s, const struct kap_point *
 /* Telegraf writes the fields of one point in several lines, which have the same time. */
 static bool continues_previous(const struct group *g, const struct kap_point *p)
 {
-    return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
+    return g->kind == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
 /* A replica of the previous run has sent an event for this message or a later one. Or the message is replayed without the
  * response that its level may depend on. */
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
-    return kap_node_recovers(n) &&
-           (alert_replays(n) ? alert_lacks_response(n, s) : alert_is_recorded(n, s, sub, time_ns));
+    return kap_node_is_recovering(n) &&
+           (alert_is_replaying(n) ? alert_lacks_response(n, s) : alert_is_recorded(n, s, sub, time_ns));
 }
 
-static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,
+static void send_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                        const struct kap_alert_verdict *v, struct kap_event *ev)
 {
-    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, v, ev))
-        alert_collect(n, s, of, ev);
+    if (!alert_is_replaying(n) || !alert_replay_event(n, s, g, kg, v, ev))
+        alert_collect(n, s, g, ev);
 }
 
-static bool lacks_past(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
-                       const struct kap_alert_verdict *v, int64_t end_ns)
+static bool is_warming_up(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                          const struct kap_alert_verdict *v, int64_t end_ns)
 {
-    return (s->counting.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
-           (s->partial.span_ns && alert_lacks_points(n, s, g, v, end_ns));
+    return (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
+           (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns));
 }
 
 /* The other side of a partition has judged this point or window, and the alert table has kept the later event of this side.
  * Another event would arrive after that one, and would hide the next change to its level. */
 static bool is_outdated(const struct group *g, int64_t time_ns)
 {
-    if (g->is == FINE || !kap_points_are_resubmitted())
+    if (g->kind == ALWAYS_OK || !kap_points_are_resubmitted())
         return false;
-    return g->is == RECOVERED ? time_ns < g->last_ns : g->alerted->triggered && time_ns < g->alerted->last_ns;
+    return g->kind == RECOVERED ? time_ns < g->last_ns : g->alerted->has_event && time_ns < g->alerted->last_ns;
 }
 
-static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
-                        const struct kap_point *p)
+static void evaluate_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                           const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
-    alert_follow_end(n, s, g, sub, p->time_ns);
-    const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
+    alert_follow_table_end(n, s, g, sub, p->time_ns);
+    const bool is_ignored = !alert_evaluate_level(n, s, p, alert_current_level(g), &v.level) &&
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
-    else if (lacks_past(n, s, g, sub->group, &v, p->time_ns))
+    else if (is_warming_up(n, s, g, sub->group, &v, p->time_ns))
         return;
-    else if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
+    else if (g->kind == ALERTED && g->alerted->is_inherited && alert_is_level_uncertain(n, s, g, p, v.level))
         return;
-    if (kap_eval_samples_wants(&s->judged, p))
-        note_judged(n, s, p, v.level);
+    if (kap_eval_samples_is_due(&s->samples, p))
+        take_sample(n, s, p, v.level);
     if (is_ignored)
         return;
-    if (g->has_others)
+    if (g->has_other_ids)
         alert_ids_note(s, p->group, p->time_ns, v.level);
     struct kap_str id;
-    if (!alert_decide(n, s, g, &v, false) || !alert_event_id(n, s, sub, &id))
+    if (!alert_decide_event(n, s, g, &v, false) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
     send_event(n, s, g, sub->group, &v, ev);
-    if (!ev->quiet)
+    if (!ev->is_quiet)
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
 }
 
 /* Ends problems whose event ID the group no longer has: see alert_ids.c. The events have the data of the present
  * point. */
-static void end_others(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
-                       const struct kap_point *p)
+static void end_superseded_alerts(struct kap_node *n, struct state *s, struct group *g,
+                                  const struct kap_alert_subject *sub, const struct kap_point *p)
 {
-    struct group over;
-    while (alert_ids_take_over(n, s, p->group, p->time_ns, &over)) {
+    struct group superseded;
+    while (alert_ids_take_superseded(n, s, p->group, p->time_ns, &superseded)) {
         struct kap_alert_verdict v = { .time_ns = p->time_ns, .level = KAP_LEVEL_OK };
-        if (alert_decide(n, s, &over, &v, false)) {
-            const struct kap_str id = kap_str(over.alerted->id_text);
+        if (alert_decide_event(n, s, &superseded, &v, false)) {
+            const struct kap_str id = kap_str(superseded.alerted->id_text);
             struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-            send_event(n, s, &over, sub->group, &v, ev);
+            send_event(n, s, &superseded, sub->group, &v, ev);
             kap_event_unref(ev);
         }
-        alert_ids_add(n, s, g, p->group, &over);
+        alert_ids_add(n, s, g, p->group, &superseded);
     }
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
     kap_prefetch_for_write(p->tags); /* an event will reference the tags, which other CPUs have read since */
     if (__builtin_expect(!s->compiled, 0))
-        alert_make_ready(n, s);
-    if (is_skipped(n, s, &sub, p->time_ns) || !counts(n, s, p))
+        alert_compile(n, s);
+    if (is_skipped(n, s, &sub, p->time_ns) || !passes_when_condition(n, s, p))
         return;
-    if (g->has_others)
-        end_others(n, s, g, &sub, p);
-    if (!alert_has_id(n, s, g, &sub, p->time_ns) || is_outdated(g, p->time_ns))
+    if (g->has_other_ids)
+        end_superseded_alerts(n, s, g, &sub, p);
+    if (!alert_select_id(n, s, g, &sub, p->time_ns) || is_outdated(g, p->time_ns))
         return;
-    judge_point(n, s, g, &sub, p);
-    if (g->has_others)
-        end_others(n, s, g, &sub, p);
+    evaluate_point(n, s, g, &sub, p);
+    if (g->has_other_ids)
+        end_superseded_alerts(n, s, g, &sub, p);
 }
 
 /* Whether the point raises no event if its level is that of its group, has an event ID, and is not needed as a sample. */
 static bool is_routine(const struct kap_node *n, const struct state *s, const struct group *g,
                        const struct kap_row_points *p, uint8_t at)
 {
-    return g->subject == alert_number_of(s, p->name, p->tags[at]) && p->time_ns[at] < s->judged.from_ns &&
-           (g->is != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
+    return g->subject_hash == alert_hash_subject(s, p->name, p->tags[at]) && p->time_ns[at] < s->samples.from_ns &&
+           (g->kind != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
 }
 
 /* Sets the highest level whose condition holds, by the place of the row. Returns the number of rows that were evaluated. */
-static uint32_t levels_of_rows(struct kap_node *n, const struct compiled *c, struct kap_rows r, uint8_t *ret)
+static uint32_t evaluate_rows(struct kap_node *n, const struct compiled *c, struct kap_rows r, uint8_t *ret)
 {
     for (int l = KAP_LEVEL_INFO; l < LEVELS && r.n; l++) {
         struct kap_rows matching;
@@ -163,51 +163,52 @@ static uint32_t levels_of_rows(struct kap_node *n, const struct compiled *c, str
 }
 
 /* Processes the leading rows that raise no event, and returns their number. */
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
     struct kap_rows routine = *r;
     uint8_t levels[KAP_ROWS_MAX] = { KAP_LEVEL_OK };
-    if (!s->compiled || s->compiled->when || s->partial.since_ns == INT64_MAX || s->counting.seen)
+    if (!s->compiled || s->compiled->when || s->period_warmup.since_ns == INT64_MAX || s->count_warmup.seen)
         return 0;
     uint32_t k = 0;
     while (k < r->n && is_routine(n, s, gs[k], r->points, r->at[k]))
         k++;
     routine.n = k;
-    const uint32_t judged = levels_of_rows(n, s->compiled, routine, levels);
-    for (k = 0; k < judged; k++) {
+    const uint32_t evaluated = evaluate_rows(n, s->compiled, routine, levels);
+    for (k = 0; k < evaluated; k++) {
         const struct group *g = gs[k];
         const uint8_t at = r->at[k];
         if (levels[at] != alert_current_level(g))
             break;
-        if (g->is == ALERTED)
+        if (g->kind == ALERTED)
             alert_note_level(s, g->alerted, levels[at], r->points->time_ns[at]);
     }
     return k;
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
     kap_batch_clear(kap_node_groups(n), &s->batch);
     s->batch.begin = *b;
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     kap_batch_add(&((struct state *)state)->batch, p);
 }
 
 /* The level of the batch, and the point whose data the event gets. NULL: all points are ignored. If some are, all() cannot
  * be true of a higher level than the present one. */
-static const struct kap_point *level_of_batch(struct kap_node *n, struct state *s, const struct group *g,
-                                              enum kap_level *level)
+static const struct kap_point *find_batch_level(struct kap_node *n, struct state *s, const struct group *g,
+                                                enum kap_level *level)
 {
     enum kap_level lowest = KAP_LEVEL_CRITICAL, highest = KAP_LEVEL_OK;
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
-        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) && s->keeps_level;
+        const bool is_ignored = !alert_evaluate_level(n, s, s->batch.points[i], alert_current_level(g), &l) &&
+                                s->keeps_level;
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;
@@ -218,81 +219,81 @@ static const struct kap_point *level_of_batch(struct kap_node *n, struct state *
     return chosen;
 }
 
-static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
+static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
 {
     const struct kap_batch_begin *b = &s->batch.begin;
     struct kap_alert_subject sub = { b->name, b->group, b->group->tags, NULL, 0 };
-    if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0 || is_outdated(g, b->time_ns))
+    if (!alert_select_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0 || is_outdated(g, b->time_ns))
         return;
     struct kap_alert_verdict v;
-    alert_follow_end(n, s, g, &sub, b->time_ns);
-    const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
+    alert_follow_table_end(n, s, g, &sub, b->time_ns);
+    const struct kap_point *chosen = find_batch_level(n, s, g, &v.level);
     if (!chosen)
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
-    if (is_skipped(n, s, &sub, v.time_ns) || lacks_past(n, s, g, sub.group, &v, b->time_ns))
+    if (is_skipped(n, s, &sub, v.time_ns) || is_warming_up(n, s, g, sub.group, &v, b->time_ns))
         return;
-    struct kap_point judged = *chosen;
-    judged.name = b->name;
-    judged.group = b->group;
-    judged.tags = b->group->tags;
-    if (kap_eval_samples_wants(&s->judged, &judged))
-        note_judged(n, s, &judged, v.level);
+    struct kap_point sample = *chosen;
+    sample.name = b->name;
+    sample.group = b->group;
+    sample.tags = b->group->tags;
+    if (kap_eval_samples_is_due(&s->samples, &sample))
+        take_sample(n, s, &sample, v.level);
     struct kap_str id;
-    if (!alert_decide(n, s, g, &v, true) || !alert_event_id(n, s, &sub, &id))
+    if (!alert_decide_event(n, s, g, &v, true) || !alert_event_id(n, s, &sub, &id))
         return;
     sub.fields = chosen->fields;
     sub.nfields = chosen->nfields;
     struct kap_event *ev = alert_make_event(n, s, &sub, &v, id, NULL);
     send_event(n, s, g, sub.group, &v, ev);
-    if (!ev->quiet)
+    if (!ev->is_quiet)
         alert_pass_batch(n, s, ev);
     kap_event_unref(ev);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
     s->batch.begin = *b;
     if (!s->compiled)
-        alert_make_ready(n, s);
-    judge_batch(n, s, gs);
+        alert_compile(n, s);
+    evaluate_batch(n, s, gs);
     kap_batch_clear(kap_node_groups(n), &s->batch);
 }
 
-static bool why(struct kap_node *n, const void *state, const struct kap_explanation *q,
-                struct kap_explanation_values *values, struct kap_json *j)
+static bool explain_level(struct kap_node *n, const void *state, const struct kap_explanation *q,
+                          struct kap_explanation_values *values, struct kap_json *j)
 {
     const struct state *s = state;
-    return s->compiled && kap_eval_samples_explain(&s->judged, q, values, j);
+    return s->compiled && kap_eval_samples_explain(&s->samples, q, values, j);
 }
 
 /* Functions such as sigma() in the conditions see the points of the past. */
-static void learn(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void learn_from_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     if (!s->compiled)
-        alert_make_ready(n, s);
+        alert_compile(n, s);
     for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
         if (s->compiled->level_states[l]) {
             enum kap_level ignored;
-            (void)alert_level_of(n, s, p, KAP_LEVEL_OK, &ignored);
+            (void)alert_evaluate_level(n, s, p, KAP_LEVEL_OK, &ignored);
             return;
         }
     }
 }
 
 /* The topic has the level and the duration of an alert, but not the levels that decide on flapping. */
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->has_history = ((const struct config *)node->config)->use_flapping;
 }
 
 const struct kap_node_run alert_run = {
     .on_past = KAP_PAST_STOPS,
-    .recovers = true,
-    .drops = "no event: the level is OK and was so before, or the state did not "
-             "change (stateChangesOnly), or is flapping",
+    .runs_in_recovery = true,
+    .drop_reason = "no event: the level is OK and was so before, or the state did not "
+                   "change (stateChangesOnly), or is flapping",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = alert_open,
@@ -301,18 +302,18 @@ const struct kap_node_run alert_run = {
     .group_close = alert_group_close,
     .delete_group = alert_delete_group,
     .has_open_alert = alert_has_open,
-    .point = point,
-    .rows = rows,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
+    .point = on_point,
+    .rows = on_rows,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
     .save = alert_save,
     .load = alert_load,
     .counters = counters,
-    .why = why,
-    .learn = learn,
-    .reach = reach,
-    .lost_past = alert_lost_past,
-    .needs = alert_needs,
-    .expressions = alert_expressions,
+    .explain = explain_level,
+    .learn = learn_from_point,
+    .lookback = get_lookback,
+    .lost_past = alert_begin_warmup,
+    .needed_columns = alert_add_needed_columns,
+    .expressions = alert_visit_expressions,
 };

@@ -7,9 +7,9 @@
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
 
-enum { SAME_SLOTS = 256 };
+enum { EQUAL_COUNT_SLOTS = 256 };
 
-struct kap_alert_same { /* number of events with one (event ID, time, level) */
+struct kap_alert_equal_count { /* number of events with one (event ID, time, level) */
     uint64_t key;
     uint32_t n;
 };
@@ -21,8 +21,8 @@ enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str i
     KAP_TRY(kap_template_new("id", KAP_STR(KAP_ALERT_DEFAULT_ID), KAP_TEMPLATE_TEXT, &t->default_id, err));
     KAP_TRY(kap_template_new("message", message, KAP_TEMPLATE_TEXT, &t->message, err));
     t->has_link = kap_template_has_link(message) || kap_template_has_link(details);
-    t->whole_details = kap_str_is(details, KAP_DETAILS_WHOLE);
-    if (t->whole_details) /* whole details are generated without a template */
+    t->has_default_details = kap_str_is(details, KAP_DEFAULT_DETAILS);
+    if (t->has_default_details) /* whole details are generated without a template */
         return KAP_OK;
     return kap_template_new("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, &t->details, err);
 }
@@ -34,17 +34,17 @@ void kap_alert_texts_close(struct kap_alert_texts *t)
     kap_template_free(t->message);
     kap_template_free(t->details);
     kap_buf_done(&t->text);
-    kap_free(t->same);
+    kap_free(t->equal_counts);
 }
 
-void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *known)
+void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *cache)
 {
-    if (!known->tags)
+    if (!cache->tags)
         return;
-    kap_node_charge(n, -(int64_t)known->n);
-    kap_tags_unref(known->tags);
-    kap_small_free(known->text);
-    *known = (struct kap_alert_id){ 0 };
+    kap_node_charge(n, -(int64_t)cache->n);
+    kap_tags_unref(cache->tags);
+    kap_small_free(cache->text);
+    *cache = (struct kap_alert_id){ 0 };
 }
 
 /* --- templates --- */
@@ -56,8 +56,8 @@ enum {
     DETAILS_NAMES = MESSAGE_NAMES + 1
 }; /* the link is added only if it is used */
 
-static size_t id_names(struct kap_arena *a, const struct kap_services *sv, struct kap_str task, struct kap_str name,
-                       struct kap_str group, const struct kap_tags *tags, struct kap_tpair *v)
+static size_t put_id_names(struct kap_arena *a, const struct kap_services *sv, struct kap_str task, struct kap_str name,
+                           struct kap_str group, const struct kap_tags *tags, struct kap_tpair *v)
 {
     struct kap_tpair *server = KAP_ARENA_ARRAY(a, struct kap_tpair, 3);
     server[0] = (struct kap_tpair){ KAP_STR("Hostname"), kap_t_str(sv->hostname) };
@@ -73,14 +73,14 @@ static size_t id_names(struct kap_arena *a, const struct kap_services *sv, struc
     return ID_NAMES;
 }
 
-static size_t id_info(struct kap_node *n, const struct kap_alert_subject *sub, struct kap_tpair *v)
+static size_t put_subject_names(struct kap_node *n, const struct kap_alert_subject *sub, struct kap_tpair *v)
 {
-    return id_names(kap_node_scratch(n), kap_node_services(n), kap_node_task(n), kap_sym_str(sub->name),
-                    kap_group_id(sub->group), sub->tags, v);
+    return put_id_names(kap_node_scratch(n), kap_node_services(n), kap_node_task(n), kap_sym_str(sub->name),
+                        kap_group_id(sub->group), sub->tags, v);
 }
 
-static void message_names(struct kap_str id, struct kap_tvalue fields, enum kap_level level, int64_t time_ns,
-                          int64_t duration_ns, struct kap_tpair *v)
+static void put_message_names(struct kap_str id, struct kap_tvalue fields, enum kap_level level, int64_t time_ns,
+                              int64_t duration_ns, struct kap_tpair *v)
 {
     v[0] = (struct kap_tpair){ KAP_STR("ID"), kap_t_str(id) };
     v[1] = (struct kap_tpair){ KAP_STR("Fields"), fields };
@@ -90,8 +90,8 @@ static void message_names(struct kap_str id, struct kap_tvalue fields, enum kap_
 }
 
 /* Renders the template with a generic event, once for each level, as templates may depend on it. */
-static enum kap_status try_template(const char *name, struct kap_str text, unsigned flags, size_t nnames,
-                                    struct kap_error *err)
+static enum kap_status check_template_names(const char *name, struct kap_str text, unsigned flags, size_t nnames,
+                                            struct kap_error *err)
 {
     static const struct kap_services server;
     struct kap_template *t;
@@ -103,8 +103,8 @@ static enum kap_status try_template(const char *name, struct kap_str text, unsig
     for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL && st == KAP_OK; l++) {
         KAP_AUTO_BUF struct kap_buf out = { 0 };
         struct kap_tpair v[DETAILS_NAMES];
-        id_names(a, &server, KAP_STR("t"), KAP_STR("m"), KAP_STR("nil"), kap_tags_empty, v);
-        message_names(KAP_STR("x"), kap_t_fields(a, NULL, 0), (enum kap_level)l, 0, 0, v + ID_NAMES);
+        put_id_names(a, &server, KAP_STR("t"), KAP_STR("m"), KAP_STR("nil"), kap_tags_empty, v);
+        put_message_names(KAP_STR("x"), kap_t_fields(a, NULL, 0), (enum kap_level)l, 0, 0, v + ID_NAMES);
         v[MESSAGE_NAMES - 1] = (struct kap_tpair){ KAP_STR("Link"), kap_t_str(KAP_STR("x")) };
         v[MESSAGE_NAMES] = (struct kap_tpair){ KAP_STR("Message"), kap_t_str(KAP_STR("x")) };
         const struct kap_tstruct data = { "an alert's data", nnames, v, NULL };
@@ -119,16 +119,16 @@ static enum kap_status try_template(const char *name, struct kap_str text, unsig
 enum kap_status kap_alert_texts_precheck(struct kap_str id, struct kap_str message, struct kap_str details,
                                          struct kap_error *err)
 {
-    KAP_TRY(try_template("id", id, KAP_TEMPLATE_TEXT, ID_NAMES, err));
-    KAP_TRY(try_template("message", message, KAP_TEMPLATE_TEXT, MESSAGE_NAMES, err));
-    return try_template("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, DETAILS_NAMES, err);
+    KAP_TRY(check_template_names("id", id, KAP_TEMPLATE_TEXT, ID_NAMES, err));
+    KAP_TRY(check_template_names("message", message, KAP_TEMPLATE_TEXT, MESSAGE_NAMES, err));
+    return check_template_names("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, DETAILS_NAMES, err);
 }
 
 /* *ret is valid until the next template is rendered. */
 static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct kap_template *which,
                    const struct kap_tstruct *data, const struct kap_group *g, struct kap_str *ret)
 {
-    if (kap_template_constant(which, ret))
+    if (kap_template_is_constant(which, ret))
         return true;
     struct kap_error err;
     kap_buf_reset(&t->text);
@@ -142,33 +142,33 @@ static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct k
 
 /* The ID depends only on the node, the group, the name and the tags, so it is cached. An empty one is replaced by the default,
  * because a pager cannot close an incident without a key. */
-bool kap_alert_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *known,
-                  const struct kap_alert_subject *sub, struct kap_str *ret)
+bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *cache,
+                         const struct kap_alert_subject *sub, struct kap_str *ret)
 {
-    if (kap_template_constant(t->id, ret))
+    if (kap_template_is_constant(t->id, ret))
         return true;
-    if (known->tags != sub->tags || known->name != sub->name) {
+    if (cache->tags != sub->tags || cache->name != sub->name) {
         struct kap_tpair v[ID_NAMES];
-        const struct kap_tstruct data = { "kapacitor.idInfo", id_info(n, sub, v), v, NULL };
+        const struct kap_tstruct data = { "kapacitor.idInfo", put_subject_names(n, sub, v), v, NULL };
         struct kap_str id;
         if (!render(n, t, t->id, &data, sub->group, &id))
             return false;
         if (id.n == 0 && !render(n, t, t->default_id, &data, sub->group, &id))
             return false;
-        kap_alert_id_forget(n, known);
-        *known = (struct kap_alert_id){
+        kap_alert_id_forget(n, cache);
+        *cache = (struct kap_alert_id){
             .name = sub->name, .tags = kap_tags_ref(sub->tags), .text = kap_small_alloc(id.n + 1), .n = id.n
         };
-        memcpy(known->text, id.p, id.n);
-        known->text[id.n] = '\0';
+        memcpy(cache->text, id.p, id.n);
+        cache->text[id.n] = '\0';
         kap_node_charge(n, (int64_t)id.n);
     }
-    *ret = kap_strn(known->text, known->n);
+    *ret = kap_strn(cache->text, cache->n);
     return true;
 }
 
 /* Most messages use only these names, so the other data of templates need not be created. */
-static bool fill_message(struct kap_alert_texts *t, struct kap_event *ev)
+static bool render_simple_message(struct kap_alert_texts *t, struct kap_event *ev)
 {
     const struct kap_tpair fields[] = { { KAP_STR("ID"), kap_t_str(ev->id) },
                                         { KAP_STR("Level"), kap_t_str(kap_str(kap_level_name(ev->level))) },
@@ -176,7 +176,7 @@ static bool fill_message(struct kap_alert_texts *t, struct kap_event *ev)
                                         { KAP_STR("TaskName"), kap_t_str(ev->task) },
                                         { KAP_STR("Group"), kap_t_str(ev->group) } };
     kap_buf_reset(&t->text);
-    if (!kap_template_fill(t->message, fields, KAP_COUNT(fields), &t->text))
+    if (!kap_template_render_simple(t->message, fields, KAP_COUNT(fields), &t->text))
         return false;
     ev->message = kap_arena_str(ev->arena, kap_buf_str(&t->text));
     return true;
@@ -187,10 +187,10 @@ static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const st
                          const struct kap_alert_verdict *v, struct kap_event *ev)
 {
     struct kap_tpair info[DETAILS_NAMES];
-    size_t m = id_info(n, sub, info);
+    size_t m = put_subject_names(n, sub, info);
     const struct kap_tstruct for_id = { "kapacitor.idInfo", m, info, NULL };
-    message_names(ev->id, kap_t_fields(kap_node_scratch(n), sub->fields, sub->nfields), v->level, v->time_ns,
-                  v->duration_ns, info + m);
+    put_message_names(ev->id, kap_t_fields(kap_node_scratch(n), sub->fields, sub->nfields), v->level, v->time_ns,
+                      v->duration_ns, info + m);
     m = MESSAGE_NAMES - 1;
     KAP_AUTO_BUF struct kap_buf link = { 0 };
     if (t->has_link) {
@@ -203,7 +203,7 @@ static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const st
         ev->message = kap_arena_str(ev->arena, text);
     else
         ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s is %s", KAP_STR_ARG(ev->id), kap_level_name(v->level)));
-    if (t->whole_details)
+    if (t->has_default_details)
         return;
     info[m++] = (struct kap_tpair){ KAP_STR("Message"), kap_t_str(ev->message) };
     const struct kap_tstruct for_details = { "kapacitor.detailsInfo", m, info, &for_message };
@@ -212,16 +212,16 @@ static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const st
 }
 
 /* The details are generated when they are read. */
-static void leave_details(const struct kap_alert_texts *t, struct kap_event *ev)
+static void defer_details(const struct kap_alert_texts *t, struct kap_event *ev)
 {
-    ev->whole_details = true;
+    ev->has_default_details = true;
     ev->details = KAP_STR("");
     ev->hostname = kap_sym_str(t->hostname);
     ev->cluster_id = kap_sym_str(t->cluster_id);
     ev->server_id = kap_sym_str(t->server_id);
 }
 
-static void find_names(struct kap_node *n, struct kap_alert_texts *t)
+static void intern_common_names(struct kap_node *n, struct kap_alert_texts *t)
 {
     const struct kap_services *sv = kap_node_services(n);
     t->task = kap_sym(kap_node_task(n));
@@ -233,17 +233,17 @@ static void find_names(struct kap_node *n, struct kap_alert_texts *t)
 
 /* The number of earlier events with the same ID, time and level, so that each event has a unique key. There are few
  * slots; if a count was lost, src/protocol/replicated_log finds a free number. */
-static uint32_t count_same(struct kap_node *n, struct kap_alert_texts *t, const struct kap_event *ev)
+static uint32_t count_equal_events(struct kap_node *n, struct kap_alert_texts *t, const struct kap_event *ev)
 {
     uint64_t key = t->id_hash ^ ((uint64_t)ev->time_ns * UINT64_C(0x9e3779b97f4a7c15));
     key = (key ^ (key >> 29)) * UINT64_C(0xbf58476d1ce4e5b9) + (uint64_t)ev->level + 1;
-    if (!t->same) {
-        t->same = KAP_ARRAY(struct kap_alert_same, SAME_SLOTS);
-        kap_node_charge(n, SAME_SLOTS * (int64_t)sizeof *t->same);
+    if (!t->equal_counts) {
+        t->equal_counts = KAP_ARRAY(struct kap_alert_equal_count, EQUAL_COUNT_SLOTS);
+        kap_node_charge(n, EQUAL_COUNT_SLOTS * (int64_t)sizeof *t->equal_counts);
     }
-    struct kap_alert_same *slot = &t->same[(key >> 32) % SAME_SLOTS];
+    struct kap_alert_equal_count *slot = &t->equal_counts[(key >> 32) % EQUAL_COUNT_SLOTS];
     if (slot->key != key)
-        *slot = (struct kap_alert_same){ .key = key };
+        *slot = (struct kap_alert_equal_count){ .key = key };
     return slot->n++;
 }
 
@@ -253,7 +253,7 @@ static void copy_subject(struct kap_event *ev, const struct kap_alert_subject *s
     ev->group = kap_arena_str(ev->arena, kap_group_id(sub->group));
     kap_tags_unref(ev->tags);
     ev->tags = kap_tags_ref(sub->tags);
-    ev->tells_changes = sub->tags->n == sub->group->tags->n;
+    ev->reports_all_changes = sub->tags->n == sub->group->tags->n;
     ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, sub->nfields + 1);
     for (size_t i = 0; i < sub->nfields; i++) {
         ev->fields[i] = sub->fields[i];
@@ -263,12 +263,12 @@ static void copy_subject(struct kap_event *ev, const struct kap_alert_subject *s
     ev->nfields = sub->nfields;
 }
 
-struct kap_event *kap_alert_event(struct kap_node *n, struct kap_alert_texts *t, struct kap_str id,
-                                  const struct kap_alert_subject *sub, const struct kap_alert_verdict *v)
+struct kap_event *kap_alert_new_event(struct kap_node *n, struct kap_alert_texts *t, struct kap_str id,
+                                      const struct kap_alert_subject *sub, const struct kap_alert_verdict *v)
 {
     struct kap_event *ev = kap_event_new();
     if (!t->task)
-        find_names(n, t);
+        intern_common_names(n, t);
     t->id_hash = kap_str_hash(id);
     ev->task = kap_sym_str(t->task);
     ev->node = kap_sym_str(t->node);
@@ -278,14 +278,14 @@ struct kap_event *kap_alert_event(struct kap_node *n, struct kap_alert_texts *t,
     ev->level = v->level;
     ev->previous = v->previous;
     ev->duration_ns = v->duration_ns;
-    ev->nth = count_same(n, t, ev);
+    ev->nth = count_equal_events(n, t, ev);
     /* Another replica, or the next process after a crash, may get the same input. */
     const bool may_recur = kap_node_has_replicas(n) || kap_node_is_in_query(n);
     ev->sequence = may_recur ? (uint64_t)kap_node_input_time(n) : t->sequence++;
     copy_subject(ev, sub);
-    if (!t->whole_details || !fill_message(t, ev))
+    if (!t->has_default_details || !render_simple_message(t, ev))
         render_texts(n, t, sub, v, ev);
-    if (t->whole_details)
-        leave_details(t, ev);
+    if (t->has_default_details)
+        defer_details(t, ev);
     return ev;
 }

@@ -12,13 +12,14 @@
 
 struct kap_alert_texts {
     struct kap_template *id, *default_id, *message, *details;
-    bool whole_details;          /* see alerts/state/details.h */
-    bool has_link;               /* one of them contains the address of the alert, */
-    struct kap_str topic;        /* which is the one in this topic */
-    struct kap_buf text;         /* the one rendered last */
-    struct kap_alert_same *same; /* the number of events that are equal otherwise; NULL before the first event */
-    uint64_t sequence;           /* of the next event */
-    uint64_t id_hash;            /* of the latest event's ID */
+    bool has_default_details; /* see alerts/state/details.h */
+    bool has_link;            /* one of them contains the address of the alert, */
+    struct kap_str topic;     /* which is the one in this topic */
+    struct kap_buf text;      /* the one rendered last */
+    struct kap_alert_equal_count
+        *equal_counts; /* the number of events that are equal otherwise; NULL before the first event */
+    uint64_t sequence; /* of the next event */
+    uint64_t id_hash;  /* of the latest event's ID */
     /* Values that all events have in common. They are symbols, so that events need no copies. NULL before the first
      * event. */
     const struct kap_sym *task, *node, *hostname, *cluster_id, *server_id;
@@ -57,11 +58,11 @@ enum kap_status kap_alert_texts_precheck(struct kap_str id, struct kap_str messa
 void kap_alert_texts_close(struct kap_alert_texts *t);
 
 /* False: the template failed, and the node has counted it. *ret is borrowed from `known` or the template. */
-bool kap_alert_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *known,
-                  const struct kap_alert_subject *sub, struct kap_str *ret);
-void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *known);
+bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *cache,
+                         const struct kap_alert_subject *sub, struct kap_str *ret);
+void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *cache);
 /* Creates an event; owned. The caller adds the data, and topic, category and recovery from the node's definition. */
-struct kap_event *kap_alert_event(struct kap_node *n, struct kap_alert_texts *t, struct kap_str id,
-                                  const struct kap_alert_subject *sub, const struct kap_alert_verdict *v);
+struct kap_event *kap_alert_new_event(struct kap_node *n, struct kap_alert_texts *t, struct kap_str id,
+                                      const struct kap_alert_subject *sub, const struct kap_alert_verdict *v);
 
 #endif

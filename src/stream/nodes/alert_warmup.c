@@ -59,8 +59,8 @@ static bool has_states(const struct compiled *c)
     return any;
 }
 
-bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
-                       enum kap_level level)
+bool alert_is_level_uncertain(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
+                              enum kap_level level)
 {
     const enum kap_level current = alert_current_level(g);
     if (level >= current || has_states(s->compiled))
@@ -70,7 +70,7 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
         if (!raise_bounds(n, p, g->alerted->seen_ns, high, &s->fields))
             return false;
         const struct kap_point longest = kap_point_with(p, &s->fields);
-        if (!alert_level_of(n, s, &longest, current, &level) || level < current)
+        if (!alert_evaluate_level(n, s, &longest, current, &level) || level < current)
             return false;
     }
     return true;
@@ -82,35 +82,37 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
  * change would be the only cause. A new task does raise alerts for them, as in Kapacitor. */
 
 /* A node in between may drop results, so the results of a window by count are not counted for longer than this. */
-#define COUNTS_NS KAP_HOUR
+#define COUNT_WARMUP_MAX_NS KAP_HOUR
 
-void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past *lost)
+void alert_begin_warmup(struct kap_node *n, void *state, const struct kap_lost_past *lost)
 {
-    const struct kap_partial_lookback reach = kap_lookback_partial(kap_node_graph(n), lost->kept);
-    const int64_t span_ns = reach.ns;
-    struct counting *counting = &((struct state *)state)->counting;
-    const bool is_filled = lost->first_ns <= lost->last_ns, by_change = lost->kept != NULL;
-    const bool is_full = is_filled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
-    if (reach.results > 0 && !is_filled && !counting->seen)
-        *counting = (struct counting){ kap_map_new(), reach.results, kap_node_now(n) + COUNTS_NS, by_change };
-    if (span_ns > 0 && (by_change || !is_full))
-        ((struct state *)state)->partial = (struct partial){
-            .span_ns = span_ns, .since_ns = lost->first_ns, .by_change = by_change, .is_saved = by_change || is_filled
-        };
+    const struct kap_partial_lookback lookback = kap_lookback_partial(kap_node_graph(n), lost->kept);
+    const int64_t span_ns = lookback.ns;
+    struct count_warmup *warmup = &((struct state *)state)->count_warmup;
+    const bool is_backfilled = lost->first_ns <= lost->last_ns, is_after_change = lost->kept != NULL;
+    const bool is_full = is_backfilled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
+    if (lookback.results > 0 && !is_backfilled && !warmup->seen)
+        *warmup = (struct count_warmup){ kap_map_new(), lookback.results, kap_node_now(n) + COUNT_WARMUP_MAX_NS,
+                                         is_after_change };
+    if (span_ns > 0 && (is_after_change || !is_full))
+        ((struct state *)state)->period_warmup = (struct period_warmup){ .span_ns = span_ns,
+                                                                         .since_ns = lost->first_ns,
+                                                                         .is_after_change = is_after_change,
+                                                                         .is_saved = is_after_change || is_backfilled };
 }
 
 bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_verdict *v,
                         int64_t end_ns)
 {
-    struct partial *p = &s->partial;
+    struct period_warmup *p = &s->period_warmup;
     p->since_ns = KAP_MIN(p->since_ns, KAP_MIN(v->time_ns, end_ns));
     const uint64_t spans = ((uint64_t)end_ns - (uint64_t)p->since_ns) / (uint64_t)p->span_ns;
     if (spans > 1) /* Until then a group whose data had paused may still emit an earlier window. */
-        *p = (struct partial){ 0 };
+        *p = (struct period_warmup){ 0 };
     const enum kap_level current = alert_current_level(g);
     if (spans > 0 || v->level == current)
         return false;
-    if (!p->by_change && (v->level > current || g->alerted->first_ns >= p->since_ns))
+    if (!p->is_after_change && (v->level > current || g->alerted->first_ns >= p->since_ns))
         return false;
     if (!p->is_logged)
         kap_log(KAP_LOG_INFO, "kapacitor", "alerts keep their levels until the windows of the task are full",
@@ -122,16 +124,17 @@ bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group 
 bool alert_lacks_count(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
                        enum kap_level level)
 {
-    struct counting *c = &s->counting;
+    struct count_warmup *c = &s->count_warmup;
     const uintptr_t noted = (uintptr_t)kap_map_get(c->seen, kap_group_id(kg)), seen = noted / 2 + 1;
     const enum kap_level current = alert_current_level(g);
     const bool was_open = noted ? noted % 2 : current != KAP_LEVEL_OK;
-    if (seen / 2 > (uint64_t)c->results || kap_node_now(n) > c->until_ns) { /* slower groups have had their time too */
+    if (seen / 2 > (uint64_t)c->partial_results ||
+        kap_node_now(n) > c->until_ns) { /* slower groups have had their time too */
         kap_map_free(KAP_STEAL(c->seen));
         return false;
     }
     (void)kap_map_put(c->seen, kap_group_id(kg), (void *)(2 * seen + was_open));
-    if (seen > (uint64_t)c->results || level == current)
+    if (seen > (uint64_t)c->partial_results || level == current)
         return false;
-    return c->by_change || (level < current && was_open);
+    return c->is_after_change || (level < current && was_open);
 }

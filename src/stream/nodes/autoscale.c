@@ -14,10 +14,10 @@ enum direction { UP, DOWN, DIRECTIONS };
 enum { INCREASES, DECREASES, COOLDOWN_DROPS };
 static const char *const counters[] = { "increase_events", "decrease_events", "cooldown_drops", NULL };
 
-struct scaled { /* by name */
-    bool known; /* the number of replicas is known: as far as visible, no other program has changed it since */
+struct resource {        /* by name */
+    bool is_count_known; /* the number of replicas is known: as far as visible, no other program has changed it since */
     int64_t copies;
-    bool changed[DIRECTIONS];
+    bool has_changed[DIRECTIONS];
     int64_t changed_ns[DIRECTIONS]; /* the last time */
 };
 
@@ -27,7 +27,7 @@ struct state {
     struct kap_lambda *replicas;
     const struct kap_sym *name_tag, *current; /* NULL: there is none */
     const struct kap_sym *to_namespace, *to_kind, *to_name;
-    struct kap_map *scaled;
+    struct kap_map *resources;
     struct kap_tag_buf tags;
 };
 
@@ -39,8 +39,8 @@ struct request { /* reads or sets the number of replicas */
     struct kap_node_job job;
     const struct kap_services *services;
     struct kap_arena *arena;
-    struct kap_scale_target what;
-    bool sets;
+    struct kap_scale_target target;
+    bool is_change;
     int64_t copies;
     enum kap_status status;
     struct kap_error err;
@@ -54,16 +54,16 @@ static void close_autoscale(struct kap_node *n, void *state)
 {
     struct state *s = state;
     size_t i = 0;
-    void *scaled;
-    while (s->scaled && kap_map_next(s->scaled, &i, NULL, &scaled))
-        kap_free(scaled);
+    void *resource;
+    while (s->resources && kap_map_next(s->resources, &i, NULL, &resource))
+        kap_free(resource);
     kap_delayed_done(n, &s->backlog);
-    kap_map_free(s->scaled);
+    kap_map_free(s->resources);
     kap_lambda_free(s->replicas);
     kap_tag_buf_done(&s->tags);
 }
 
-static const struct kap_sym *sym_of(struct kap_str name)
+static const struct kap_sym *intern_or_null(struct kap_str name)
 {
     return name.n ? kap_sym(name) : NULL;
 }
@@ -73,18 +73,18 @@ static enum kap_status open_autoscale(struct kap_node *n, void *state, struct ka
     struct state *s = state;
     const struct kap_services *services = kap_node_services(n);
     const struct kap_autoscale_config *c = s->cfg = kap_node_config(n);
-    if (services->scale_check(services->ctx, c->what.service, c->what.cluster, err) != KAP_OK)
+    if (services->scale_check(services->ctx, c->target.service, c->target.cluster, err) != KAP_OK)
         return kap_wrap(err, "cannot use the %s node, could not create %s client", kap_node_graph(n)->type->name,
-                        c->what.service);
+                        c->target.service);
     if (kap_lambda_new(c->replicas, NULL, &s->replicas, err) != KAP_OK)
         return kap_wrap(err, "invalid replicas expression");
-    s->name_tag = sym_of(c->name_tag);
-    s->current = sym_of(c->current_field);
-    s->to_namespace = sym_of(c->to_namespace_tag);
-    s->to_kind = sym_of(c->to_kind_tag);
-    s->to_name = sym_of(c->to_name_tag.n || c->what.kind.n ? c->to_name_tag : c->name_tag);
-    s->scaled = kap_map_new();
-    KAP_AUTO_FREE char *destination = kap_asprintf("%s %.*s", c->what.service, KAP_STR_ARG(c->what.cluster));
+    s->name_tag = intern_or_null(c->name_tag);
+    s->current = intern_or_null(c->current_field);
+    s->to_namespace = intern_or_null(c->to_namespace_tag);
+    s->to_kind = intern_or_null(c->to_kind_tag);
+    s->to_name = intern_or_null(c->to_name_tag.n || c->target.kind.n ? c->to_name_tag : c->name_tag);
+    s->resources = kap_map_new();
+    KAP_AUTO_FREE char *destination = kap_asprintf("%s %.*s", c->target.service, KAP_STR_ARG(c->target.cluster));
     s->backlog = (struct kap_delayed){ .finish = continue_point,
                                        .jobs = kap_jobs_new(n, kap_str_trim(kap_str(destination))) };
     return KAP_OK;
@@ -102,32 +102,32 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
 
 /* ---- what is scaled ---- */
 
-static struct scaled *scaled_named(struct state *s, struct kap_str name)
+static struct resource *get_resource(struct state *s, struct kap_str name)
 {
-    struct scaled *x = kap_map_get(s->scaled, name);
+    struct resource *x = kap_map_get(s->resources, name);
     if (!x) {
-        x = KAP_NEW(struct scaled);
-        kap_map_put(s->scaled, name, x);
+        x = KAP_NEW(struct resource);
+        kap_map_put(s->resources, name, x);
     }
     return x;
 }
 
 /* As messages name it. */
-static const char *show(struct kap_node *n, const struct kap_scale_target *what)
+static const char *format_target(struct kap_node *n, const struct kap_scale_target *target)
 {
     struct kap_buf b = { 0 };
-    if (what->kind.n)
-        kap_buf_addf(&b, "%.*s/%.*s/", KAP_STR_ARG(what->namespace), KAP_STR_ARG(what->kind));
-    kap_buf_add(&b, what->name);
+    if (target->kind.n)
+        kap_buf_addf(&b, "%.*s/%.*s/", KAP_STR_ARG(target->namespace), KAP_STR_ARG(target->kind));
+    kap_buf_add(&b, target->name);
     const char *text = kap_arena_str(kap_node_scratch(n), kap_buf_str(&b)).p;
     kap_buf_done(&b);
     return text;
 }
 
-static enum kap_status name_it(const struct state *s, const struct kap_point *p, struct kap_scale_target *ret,
-                               struct kap_error *err)
+static enum kap_status find_target(const struct state *s, const struct kap_point *p, struct kap_scale_target *ret,
+                                   struct kap_error *err)
 {
-    *ret = s->cfg->what;
+    *ret = s->cfg->target;
     const struct kap_str *tag = s->name_tag ? kap_tags_get(p->tags, s->name_tag) : NULL;
     if (tag)
         ret->name = *tag;
@@ -136,7 +136,7 @@ static enum kap_status name_it(const struct state *s, const struct kap_point *p,
 
 /* ---- how many copies ---- */
 
-static bool has_name(const struct kap_point *p, const struct kap_sym *name)
+static bool has_field_or_tag(const struct kap_point *p, const struct kap_sym *name)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
         if (p->fields[i].key == name)
@@ -144,17 +144,18 @@ static bool has_name(const struct kap_point *p, const struct kap_sym *name)
     return kap_tags_get(p->tags, name) != NULL;
 }
 
-static enum kap_status evaluate(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
-                                int64_t copies, int64_t *ret, struct kap_error *err)
+static enum kap_status compute_desired_count(struct kap_node *n, struct state *s, struct group *g,
+                                             const struct kap_point *p, int64_t copies, int64_t *ret,
+                                             struct kap_error *err)
 {
     struct kap_lambda_env env = kap_lambda_env_point(p);
     const struct kap_field current = { .key = s->current, .v = kap_value_i(copies) };
     struct kap_value v;
     env.clock = kap_node_services(n)->clock;
     env.scratch = kap_node_scratch(n);
-    if (s->current && !has_name(p, s->current)) {
-        env.made = &current;
-        env.nmade = 1;
+    if (s->current && !has_field_or_tag(p, s->current)) {
+        env.extra_fields = &current;
+        env.nextra_fields = 1;
     }
     KAP_TRY(kap_lambda_eval(s->replicas, g->replicas, &env, &v, err));
     if (v.type != KAP_INT)
@@ -164,10 +165,10 @@ static enum kap_status evaluate(struct kap_node *n, struct state *s, struct grou
     return KAP_OK;
 }
 
-static bool is_cooling(const struct state *s, const struct scaled *x, enum direction to, int64_t time_ns)
+static bool is_in_cooldown(const struct state *s, const struct resource *x, enum direction to, int64_t time_ns)
 {
     const int64_t cooldown_ns = to == UP ? s->cfg->increase_cooldown_ns : s->cfg->decrease_cooldown_ns;
-    return x->changed[to] && time_ns < x->changed_ns[to] + cooldown_ns;
+    return x->has_changed[to] && time_ns < x->changed_ns[to] + cooldown_ns;
 }
 
 /* ---- requests ---- */
@@ -175,8 +176,8 @@ static bool is_cooling(const struct state *s, const struct scaled *x, enum direc
 static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
 {
     struct request *r = (struct request *)(void *)job;
-    r->status = r->sets ? r->services->scale_set(r->services->ctx, &r->what, r->copies, &r->err)
-                        : r->services->scale_get(r->services->ctx, &r->what, &r->copies, &r->err);
+    r->status = r->is_change ? r->services->scale_set(r->services->ctx, &r->target, r->copies, &r->err)
+                             : r->services->scale_get(r->services->ctx, &r->target, &r->copies, &r->err);
     return true;
 }
 
@@ -187,7 +188,7 @@ static void free_request(struct kap_node_job *job)
 }
 
 /* `copies` NULL: it reads their number. */
-static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scale_target *what,
+static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scale_target *target,
                                           const int64_t *copies)
 {
     struct request *r = KAP_NEW(struct request);
@@ -195,9 +196,10 @@ static struct kap_node_job *start_request(struct kap_node *n, struct state *s, c
     *r = (struct request){ .job = { send_request, free_request },
                            .services = kap_node_services(n),
                            .arena = a,
-                           .what = { what->service, kap_arena_str(a, what->cluster), kap_arena_str(a, what->namespace),
-                                     kap_arena_str(a, what->kind), kap_arena_str(a, what->name) },
-                           .sets = copies != NULL,
+                           .target = { target->service, kap_arena_str(a, target->cluster),
+                                       kap_arena_str(a, target->namespace), kap_arena_str(a, target->kind),
+                                       kap_arena_str(a, target->name) },
+                           .is_change = copies != NULL,
                            .copies = copies ? *copies : 0 };
     kap_jobs_add(s->backlog.jobs, &r->job);
     return &r->job;
@@ -211,8 +213,8 @@ static void add_tag(struct kap_tag_buf *b, const struct kap_sym *key, struct kap
         kap_tag_buf_set(b, key, value);
 }
 
-static void emit(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_scale_target *what,
-                 int64_t before, int64_t now)
+static void emit_change(struct kap_node *n, struct state *s, const struct kap_point *p,
+                        const struct kap_scale_target *target, int64_t before, int64_t now)
 {
     struct kap_field fields[] = { { .key = kap_sym_c("new"), .v = kap_value_i(now) },
                                   { .key = kap_sym_c("old"), .v = kap_value_i(before) } };
@@ -221,9 +223,9 @@ static void emit(struct kap_node *n, struct state *s, const struct kap_point *p,
         const struct kap_str *v = kap_tags_get(p->tags, p->group->dims->names[i]);
         kap_tag_buf_set(&s->tags, p->group->dims->names[i], v ? *v : KAP_STR(""));
     }
-    add_tag(&s->tags, s->to_namespace, what->namespace);
-    add_tag(&s->tags, s->to_kind, what->kind);
-    add_tag(&s->tags, s->to_name, what->name);
+    add_tag(&s->tags, s->to_namespace, target->namespace);
+    add_tag(&s->tags, s->to_kind, target->kind);
+    add_tag(&s->tags, s->to_name, target->name);
     const struct kap_tags *tags = kap_tag_buf_tags(&s->tags);
     struct kap_group *group = kap_regroup(n, p->group, p->name, tags);
     const struct kap_point q = { .time_ns = p->time_ns,
@@ -239,60 +241,61 @@ static void emit(struct kap_node *n, struct state *s, const struct kap_point *p,
     kap_tags_unref(tags);
 }
 
-static bool is_ours(struct kap_node *n)
+static bool is_scaling_member(struct kap_node *n)
 {
     const struct kap_services *services = kap_node_services(n);
-    return !services->leads || services->leads(services->ctx, kap_node_task(n));
+    return !services->is_responsible || services->is_responsible(services->ctx, kap_node_task(n));
 }
 
 /* Sets m->job if the point needs a request. */
-static enum kap_status scale(struct kap_node *n, struct state *s, struct kap_delayed_message *m, struct kap_error *err)
+static enum kap_status scale_for_point(struct kap_node *n, struct state *s, struct kap_delayed_message *m,
+                                       struct kap_error *err)
 {
     const struct kap_point *p = m->point;
-    struct kap_scale_target what;
+    struct kap_scale_target target;
     int64_t copies = 0;
-    KAP_TRY(name_it(s, p, &what, err));
-    struct scaled *x = scaled_named(s, what.name);
-    const bool ours = is_ours(n);
-    if (ours && !x->known) {
-        m->job = start_request(n, s, &what, NULL);
+    KAP_TRY(find_target(s, p, &target, err));
+    struct resource *x = get_resource(s, target.name);
+    const bool is_responsible = is_scaling_member(n);
+    if (is_responsible && !x->is_count_known) {
+        m->job = start_request(n, s, &target, NULL);
         return KAP_OK;
     }
-    x->known = ours;
-    if (evaluate(n, s, kap_node_group_state(n, p->group), p, x->copies, &copies, err) != KAP_OK)
+    x->is_count_known = is_responsible;
+    if (compute_desired_count(n, s, kap_node_group_state(n, p->group), p, x->copies, &copies, err) != KAP_OK)
         return kap_wrap(err, "failed to evaluate the replicas expression");
-    if (!ours || copies == x->copies)
+    if (!is_responsible || copies == x->copies)
         return KAP_OK;
-    if (is_cooling(s, x, copies > x->copies ? UP : DOWN, p->time_ns)) {
+    if (is_in_cooldown(s, x, copies > x->copies ? UP : DOWN, p->time_ns)) {
         kap_node_count(n, COOLDOWN_DROPS, 1);
         return KAP_OK;
     }
     kap_log(KAP_LOG_INFO, "kapacitor", "setting replicas", kap_kv_n("task", kap_node_task(n)),
-            kap_kv_s("resource", show(n, &what)), kap_kv_i("old", x->copies), kap_kv_i("new", copies));
-    m->job = start_request(n, s, &what, &copies);
+            kap_kv_s("resource", format_target(n, &target)), kap_kv_i("old", x->copies), kap_kv_i("new", copies));
+    m->job = start_request(n, s, &target, &copies);
     return KAP_OK;
 }
 
-static enum kap_status take_response(struct kap_node *n, struct state *s, const struct request *r,
-                                     struct kap_delayed_message *m, struct kap_error *err)
+static enum kap_status handle_response(struct kap_node *n, struct state *s, const struct request *r,
+                                       struct kap_delayed_message *m, struct kap_error *err)
 {
     kap_delayed_report_result(&s->backlog, r->status == KAP_OK ? NULL : r->err.msg);
     if (r->status != KAP_OK)
         return kap_fail(err, r->status, "%s for \"%s\": %s",
-                        r->sets ? "failed to apply scaling event: failed to set new replica count"
-                                : "could not determine initial scale",
-                        show(n, &r->what), r->err.msg);
-    struct scaled *x = scaled_named(s, r->what.name);
+                        r->is_change ? "failed to apply scaling event: failed to set new replica count"
+                                     : "could not determine initial scale",
+                        format_target(n, &r->target), r->err.msg);
+    struct resource *x = get_resource(s, r->target.name);
     const int64_t before = x->copies;
-    x->known = true;
+    x->is_count_known = true;
     x->copies = r->copies;
-    if (!r->sets)
-        return scale(n, s, m, err);
+    if (!r->is_change)
+        return scale_for_point(n, s, m, err);
     const enum direction to = r->copies > before ? UP : DOWN;
-    x->changed[to] = true;
+    x->has_changed[to] = true;
     x->changed_ns[to] = m->point->time_ns;
     kap_node_count(n, to == UP ? INCREASES : DECREASES, 1);
-    emit(n, s, m->point, &r->what, before, r->copies);
+    emit_change(n, s, m->point, &r->target, before, r->copies);
     return KAP_OK;
 }
 
@@ -302,33 +305,33 @@ static bool continue_point(struct kap_node *n, void *state, struct kap_delayed_m
     struct kap_error err;
     enum kap_status st;
     if (done)
-        st = take_response(n, state, (const struct request *)(const void *)done, m, &err);
+        st = handle_response(n, state, (const struct request *)(const void *)done, m, &err);
     else if (kap_clock_mono(&kap_clock_system) - m->since_ns > OUTDATED_NS)
         st = kap_fail(&err, KAP_ETIMEOUT, "it has waited over a minute for earlier requests");
     else
-        st = scale(n, state, m, &err);
+        st = scale_for_point(n, state, m, &err);
     if (st != KAP_OK)
         kap_node_error(n, m->point->group, "error handling point: %s", err.msg);
     kap_jobs_release_job(done);
     return m->job == NULL;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     kap_delayed_add_point(n, state, p);
 }
 
-static void no_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void ignore_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
 
-static void no_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void ignore_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
 
 /* ---- snapshots: how many copies there are is asked again, when it changed last is not known elsewhere ---- */
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     struct kap_snap w = kap_snap_writer(out, 1);
@@ -339,19 +342,19 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
         kap_snap_lambda(&w, ((const struct group *)gs)->replicas);
         return;
     }
-    kap_snap_u64(&w, kap_map_len(s->scaled));
-    while (kap_map_next(s->scaled, &i, &name, &v)) {
-        const struct scaled *x = v;
+    kap_snap_u64(&w, kap_map_len(s->resources));
+    while (kap_map_next(s->resources, &i, &name, &v)) {
+        const struct resource *x = v;
         kap_snap_bytes(&w, name);
         for (int to = 0; to < DIRECTIONS; to++) {
-            kap_snap_byte(&w, x->changed[to]);
+            kap_snap_byte(&w, x->has_changed[to]);
             kap_snap_i64(&w, x->changed_ns[to]);
         }
     }
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct kap_snap r;
     if (!data.n)
@@ -362,9 +365,9 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
         return kap_snap_end(&r, err);
     }
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
-        struct scaled *x = scaled_named(state, kap_snap_get_bytes(&r));
+        struct resource *x = get_resource(state, kap_snap_get_bytes(&r));
         for (int to = 0; to < DIRECTIONS; to++) {
-            x->changed[to] = kap_snap_get_byte(&r) != 0;
+            x->has_changed[to] = kap_snap_get_byte(&r) != 0;
             x->changed_ns[to] = kap_snap_get_i64(&r);
         }
     }
@@ -376,7 +379,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
 enum kap_status kap_autoscale_check(const struct kap_autoscale_config *c, const char *name, const char *tag,
                                     struct kap_error *err)
 {
-    if ((c->what.name.n != 0) == (c->name_tag.n != 0))
+    if ((c->target.name.n != 0) == (c->name_tag.n != 0))
         return kap_fail(err, KAP_EINVAL, "must specify exactly one of %s or %s", name, tag);
     if (c->min < 1)
         return kap_fail(err, KAP_EINVAL, "min must be >= 1, got %lld", (long long)c->min);
@@ -388,7 +391,7 @@ enum kap_status kap_autoscale_check(const struct kap_autoscale_config *c, const 
 const struct kap_node_run kap_autoscale_run = {
     .on_past = KAP_PAST_STOPS,
     .progress = kap_stop_progress,
-    .drops = "there are as many copies as are wanted, or another member sees to it",
+    .drop_reason = "there are as many copies as are wanted, or another member sees to it",
     .counters = counters,
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
@@ -396,15 +399,15 @@ const struct kap_node_run kap_autoscale_run = {
     .close = close_autoscale,
     .group_open = group_open,
     .group_close = group_close,
-    .point = point,
-    .begin = no_begin,
-    .batch_point = point,
-    .end = no_end,
+    .point = on_point,
+    .begin = ignore_begin,
+    .batch_point = on_point,
+    .end = ignore_end,
     .barrier = kap_delayed_pass_barrier,
     .delete_group = kap_delayed_delete_group,
     .wake = kap_delayed_wake,
-    .settle = kap_delayed_settle,
-    .prepare = kap_delayed_prepare,
-    .save = save,
-    .load = load,
+    .drain = kap_delayed_drain,
+    .prepare_save = kap_delayed_prepare,
+    .save = save_state,
+    .load = load_state,
 };

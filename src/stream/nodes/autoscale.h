@@ -12,7 +12,7 @@
 #include "stream/runtime/services.h"
 
 struct kap_autoscale_config {
-    struct kap_scale_target what; /* its name is "": a tag has it */
+    struct kap_scale_target target; /* its name is "": a tag has it */
     struct kap_str name_tag, current_field;
     int64_t min, max; /* max 0: none */
     const struct kap_expr *replicas;

@@ -26,7 +26,7 @@ struct group {
 };
 
 /* The group's index names its timer. */
-static void arm(struct kap_node *n, const struct group *g)
+static void set_group_timer(struct kap_node *n, const struct group *g)
 {
     kap_node_set_timer(n, (uint64_t)g->group->index + 1, g->due_ns);
 }
@@ -52,7 +52,7 @@ static void group_open(struct kap_node *n, void *state, void *gs, struct kap_gro
         s->n = cap;
     }
     s->by_index[kg->index] = g;
-    arm(n, g);
+    set_group_timer(n, g);
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -73,32 +73,33 @@ static enum kap_status open_barrier(struct kap_node *n, void *state, struct kap_
 static bool note_message(struct kap_node *n, struct group *g, int64_t time_ns)
 {
     const struct config *c = kap_node_config(n);
-    if (kap_was_ahead(n, g->last_barrier_ns, time_ns))
+    if (kap_was_far_ahead(n, g->last_barrier_ns, time_ns))
         g->last_barrier_ns = INT64_MIN;
-    if (time_ns > g->last_point_ns || kap_was_ahead(n, g->last_point_ns, time_ns)) /* a late one sets nothing back */
+    if (time_ns > g->last_point_ns ||
+        kap_was_far_ahead(n, g->last_point_ns, time_ns)) /* a late one sets nothing back */
         g->last_point_ns = time_ns;
     if (c->idle_ns > 0) /* the timer is moved when it fires, not for each point */
         g->due_ns = kap_node_now(n) + c->idle_ns;
     return time_ns >= g->last_barrier_ns;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     if (!note_message(n, gs, p->time_ns))
         kap_node_note_late(n, "it is older than the last barrier, and was passed on");
     kap_emit_point(n, p);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     (void)note_message(n, gs, p->time_ns); /* the points of a batch are older than the batch */
     kap_emit_batch_point(n, p);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct group *g = gs;
-    if (b->time_ns < g->last_barrier_ns && !kap_was_ahead(n, g->last_barrier_ns, b->time_ns))
+    if (b->time_ns < g->last_barrier_ns && !kap_was_far_ahead(n, g->last_barrier_ns, b->time_ns))
         return;
     (void)note_message(n, g, b->time_ns);
     if (((const struct config *)kap_node_config(n))->idle_ns > 0)
@@ -106,7 +107,7 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
     kap_emit_barrier(n, b);
 }
 
-static void fire(struct kap_node *n, struct group *g)
+static void emit_due_barrier(struct kap_node *n, struct group *g)
 {
     const struct config *c = kap_node_config(n);
     struct kap_group *kg = kap_group_ref(g->group);
@@ -115,7 +116,7 @@ static void fire(struct kap_node *n, struct group *g)
     g->last_point_ns = g->last_barrier_ns = b.time_ns;
     g->due_ns += idle ? c->idle_ns : c->period_ns;
     if (!c->delete_group)
-        arm(n, g);
+        set_group_timer(n, g);
     kap_emit_barrier(n, &b);
     if (c->delete_group) {
         kap_emit_delete_group(n, kg);
@@ -124,7 +125,7 @@ static void fire(struct kap_node *n, struct group *g)
     kap_group_unref(kap_node_groups(n), kg);
 }
 
-static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     const struct state *s = state;
     struct group *g = id - 1 < s->n ? s->by_index[id - 1] : NULL;
@@ -137,9 +138,9 @@ static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
     if (g->due_ns <= now_ns && kap_node_find_input_lag(n, now_ns) >= KAP_MAX(g->due_ns, 1))
         g->due_ns = compute_due_time(c, now_ns); /* The barrier would overtake points that wait in Kafka. */
     if (g->due_ns > now_ns)
-        arm(n, g);
+        set_group_timer(n, g);
     else
-        fire(n, g);
+        emit_due_barrier(n, g);
 }
 
 static void close_barrier(struct kap_node *n, void *state)
@@ -147,7 +148,7 @@ static void close_barrier(struct kap_node *n, void *state)
     kap_free(((struct state *)state)->by_index);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct group *g = gs;
     if (!kg)
@@ -158,8 +159,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     kap_snap_i64(&w, g->due_ns);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct group *g = gs;
     if (!kg || !data.n)
@@ -169,11 +170,11 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     g->last_point_ns = kap_snap_get_i64(&r);
     g->last_barrier_ns = kap_snap_get_i64(&r);
     g->due_ns = kap_snap_get_i64(&r);
-    arm(n, g);
+    set_group_timer(n, g);
     return kap_snap_end(&r, err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->idle_ns != 0 && c->period_ns != 0)
@@ -190,7 +191,7 @@ static bool ends_groups(const struct kap_graph_node *node)
     return ((const struct config *)node->config)->delete_group;
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
@@ -217,13 +218,13 @@ static const struct kap_node_run run = {
     .close = close_barrier,
     .group_open = group_open,
     .group_close = group_close,
-    .point = point,
-    .batch_point = batch_point,
-    .barrier = barrier,
-    .timer = timer,
-    .save = save,
-    .load = load,
-    .needs = needs,
+    .point = on_point,
+    .batch_point = on_batch_point,
+    .barrier = on_barrier,
+    .timer = on_timer,
+    .save = save_state,
+    .load = load_state,
+    .needed_columns = add_needed_columns,
     .ends_groups = ends_groups,
 };
 
@@ -237,6 +238,6 @@ const struct kap_node_type kap_node_barrier = {
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

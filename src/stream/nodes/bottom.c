@@ -5,13 +5,13 @@ struct acc {
     struct kap_ranking ranking;
 };
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     return kap_ranking_add(acc, c, v, p, -1);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     kap_ranking_emit(acc, out, -1);
 }
@@ -21,9 +21,9 @@ static const struct kap_reducer reducer = {
     .accepts = KAP_ACCEPT_NUMBERS,
     .reads_tags = true,
     .reset = kap_ranking_reset,
-    .add = add,
+    .add = add_value,
     .to_floats = kap_ranking_to_floats,
-    .emit = emit,
+    .emit = compute_result,
     .done = kap_ranking_done,
     .save = kap_ranking_save,
     .load = kap_ranking_load,

@@ -22,7 +22,7 @@ struct state {
 struct group {
     struct kap_value *v;        /* state.n; MISSING also where the field was not there */
     struct kap_buf *text;       /* of strings, one each */
-    bool seen;                  /* last_ns: of points in batches, with acrossBatches() */
+    bool has_last;              /* last_ns: of points in batches, with acrossBatches() */
     int64_t last_ns, before_ns; /* before_ns: of the batches before */
 };
 
@@ -42,7 +42,7 @@ static void close_change_detect(struct kap_node *n, void *state)
     kap_free(((struct state *)state)->fields);
 }
 
-static void forget(struct kap_node *n, const struct state *s, struct group *g)
+static void forget_values(struct kap_node *n, const struct state *s, struct group *g)
 {
     if (!g->v)
         return;
@@ -56,12 +56,12 @@ static void forget(struct kap_node *n, const struct state *s, struct group *g)
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
-    forget(n, state, gs);
+    forget_values(n, state, gs);
 }
 
 typedef const struct kap_value *(*get_fn)(const void *from, const struct kap_sym *key, size_t i);
 
-static void remember(struct kap_node *n, const struct state *s, struct group *g, get_fn get, const void *from)
+static void remember_values(struct kap_node *n, const struct state *s, struct group *g, get_fn get, const void *from)
 {
     if (!g->v) {
         g->v = KAP_ARRAY(struct kap_value, s->n + 1);
@@ -79,24 +79,24 @@ static void remember(struct kap_node *n, const struct state *s, struct group *g,
     }
 }
 
-static const struct kap_value *of_point(const void *from, const struct kap_sym *key, size_t i)
+static const struct kap_value *get_from_point(const void *from, const struct kap_sym *key, size_t i)
 {
     return kap_point_field(from, key);
 }
 
-static const struct kap_value *of_list(const void *from, const struct kap_sym *key, size_t i)
+static const struct kap_value *get_from_array(const void *from, const struct kap_sym *key, size_t i)
 {
     return &((const struct kap_value *)from)[i];
 }
 
-static bool differs(const struct group *g, size_t i, const struct kap_value *v)
+static bool is_value_changed(const struct group *g, size_t i, const struct kap_value *v)
 {
     if (!g->v || g->v[i].type == KAP_MISSING)
         return v->type != KAP_MISSING;
     return !kap_value_eq(&g->v[i], v);
 }
 
-static bool changed(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
+static bool detect_change(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
 {
     for (size_t i = 0; i < s->n; i++) {
         const struct kap_value *v = kap_point_field(p, s->fields[i]);
@@ -104,33 +104,33 @@ static bool changed(struct kap_node *n, const struct state *s, struct group *g, 
             kap_node_error(n, p->group, "Invalid field in change detect: expected field %s not found", s->fields[i]->s);
             continue;
         }
-        if (!differs(g, i, v))
+        if (!is_value_changed(g, i, v))
             continue;
-        remember(n, s, g, of_point, p);
+        remember_values(n, s, g, get_from_point, p);
         return true;
     }
     return false;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (changed(n, state, gs, p))
+    if (detect_change(n, state, gs, p))
         kap_emit_point(n, p);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
     nb.size_hint = 0;
     struct group *g = gs;
     if (((const struct config *)kap_node_config(n))->across_batches)
-        g->before_ns = g->seen ? g->last_ns : INT64_MIN;
+        g->before_ns = g->has_last ? g->last_ns : INT64_MIN;
     else
-        forget(n, state, gs);
+        forget_values(n, state, gs);
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct group *g = gs;
     if (((const struct config *)kap_node_config(n))->across_batches) {
@@ -138,16 +138,16 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
             kap_node_note_dropped(n, 1, "it is not newer than the previous batch");
             return;
         }
-        g->last_ns = g->seen ? KAP_MAX(g->last_ns, p->time_ns) : p->time_ns;
-        g->seen = true;
+        g->last_ns = g->has_last ? KAP_MAX(g->last_ns, p->time_ns) : p->time_ns;
+        g->has_last = true;
     }
-    if (changed(n, state, gs, p))
+    if (detect_change(n, state, gs, p))
         kap_emit_batch_point(n, p);
     else
-        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
+        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drop_reason);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *g = gs;
@@ -156,12 +156,12 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     for (size_t i = 0; i < s->n; i++)
         kap_snap_value(&w, &g->v[i]);
-    kap_snap_u64(&w, g->seen);
+    kap_snap_u64(&w, g->has_last);
     kap_snap_i64(&w, g->last_ns);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     const struct state *s = state;
     if (!kg || !data.n)
@@ -172,14 +172,14 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     for (size_t i = 0; i < s->n; i++)
         v[i] = kap_snap_get_value(&r);
     struct group *g = gs;
-    g->seen = r.version > 1 && kap_snap_get_u64(&r) != 0;
+    g->has_last = r.version > 1 && kap_snap_get_u64(&r) != 0;
     g->last_ns = r.version > 1 ? kap_snap_get_i64(&r) : 0;
     KAP_TRY(kap_snap_end(&r, err));
-    remember(n, s, gs, of_list, v);
+    remember_values(n, s, gs, get_from_array, v);
     return KAP_OK;
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     for (size_t i = 0; i < cfg->fields.n; i++)
@@ -187,8 +187,8 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
     kap_columns_below(node, c);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     return kap_args_strings(&((struct config *)config)->fields, arena, args, nargs, "changeDetect", err);
 }
@@ -203,25 +203,25 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
     return kap_query_precheck_state(node, ((const struct config *)node->config)->across_batches, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
-    ret->points = kap_state_goes_on(node, ((const struct config *)node->config)->across_batches);
+    ret->points = kap_is_state_continuous(node, ((const struct config *)node->config)->across_batches);
 }
 
 static const struct kap_node_run run = {
-    .drops = "the fields are the same as before",
+    .drop_reason = "the fields are the same as before",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_change_detect,
     .close = close_change_detect,
     .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .save = save,
-    .load = load,
-    .reach = reach,
-    .needs = needs,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .save = save_state,
+    .load = load_state,
+    .lookback = get_lookback,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_change_detect = {
@@ -232,7 +232,7 @@ const struct kap_node_type kap_node_change_detect = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
+    .args = parse_args,
     .props = props,
     .precheck = precheck,
     .run = &run,

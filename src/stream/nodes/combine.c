@@ -73,7 +73,7 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
 
 /* ---- combinations ---- */
 
-struct attempt {
+struct search {
     struct kap_node *n;
     struct state *s;
     struct group *g;
@@ -82,15 +82,15 @@ struct attempt {
     size_t npoints;
     bool *matches;   /* [expression * points + point] */
     size_t *indices; /* the combination: positions in points */
-    size_t *taker;   /* [position in the combination]: the expression that has this point; NOBODY */
+    size_t *owner;   /* [position in the combination]: the expression that has this point; NOBODY */
     bool *tried;     /* likewise: while an expression looks for a point */
     bool *is_used;   /* [point]: it is in a combination that was emitted */
     const struct kap_point **chosen;
 };
 
-#define NOBODY SIZE_MAX
+#define NO_OWNER SIZE_MAX
 
-static const struct kap_sym *joined(struct state *s, size_t i, const struct kap_sym *name)
+static const struct kap_sym *make_prefixed_name(struct state *s, size_t i, const struct kap_sym *name)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_add(&b, s->cfg->as.v[i]);
@@ -99,7 +99,7 @@ static const struct kap_sym *joined(struct state *s, size_t i, const struct kap_
     return kap_sym(kap_buf_str(&b));
 }
 
-static void emit(const struct attempt *a)
+static void emit_combination(const struct search *a)
 {
     struct state *s = a->s;
     s->fields.n = 0;
@@ -107,11 +107,11 @@ static void emit(const struct attempt *a)
     for (size_t i = 0; i < s->cfg->nlambdas; i++) {
         const struct kap_point *p = a->chosen[i];
         for (uint32_t f = 0; f < p->nfields; f++)
-            kap_field_buf_set(&s->fields, joined(s, i, p->fields[f].key), p->fields[f].v);
+            kap_field_buf_set(&s->fields, make_prefixed_name(s, i, p->fields[f].key), p->fields[f].v);
         for (uint32_t t = 0; t < p->tags->n; t++) {
             const struct kap_tag *tag = &p->tags->v[t];
             const bool dim = kap_syms_has(a->kg->dims->names, a->kg->dims->n, tag->key);
-            kap_tag_buf_set(&s->tags, dim ? tag->key : joined(s, i, tag->key), tag->val);
+            kap_tag_buf_set(&s->tags, dim ? tag->key : make_prefixed_name(s, i, tag->key), tag->val);
         }
     }
     const struct kap_point q = {
@@ -128,27 +128,27 @@ static void emit(const struct attempt *a)
     kap_tags_unref(q.tags);
 }
 
-static bool fits(const struct attempt *a, size_t expression, size_t at)
+static bool matches_slot(const struct search *a, size_t expression, size_t at)
 {
     return a->matches[expression * a->npoints + a->indices[at]];
 }
 
 /* The first free point that the expression holds for. If there is none, another expression may give up its point for a
  * different one. */
-static bool take_point(const struct attempt *a, size_t expression)
+static bool assign_point(const struct search *a, size_t expression)
 {
     const size_t k = a->s->cfg->nlambdas;
     for (size_t at = 0; at < k; at++)
-        if (a->taker[at] == NOBODY && fits(a, expression, at)) {
-            a->taker[at] = expression;
+        if (a->owner[at] == NO_OWNER && matches_slot(a, expression, at)) {
+            a->owner[at] = expression;
             return true;
         }
     for (size_t at = 0; at < k; at++) {
-        if (a->tried[at] || !fits(a, expression, at))
+        if (a->tried[at] || !matches_slot(a, expression, at))
             continue;
         a->tried[at] = true;
-        if (take_point(a, a->taker[at])) {
-            a->taker[at] = expression;
+        if (assign_point(a, a->owner[at])) {
+            a->owner[at] = expression;
             return true;
         }
     }
@@ -156,25 +156,25 @@ static bool take_point(const struct attempt *a, size_t expression)
 }
 
 /* Emits the combination if each expression holds for a point of its own. */
-static void attempt(const struct attempt *a)
+static void try_combination(const struct search *a)
 {
     const size_t k = a->s->cfg->nlambdas;
     for (size_t at = 0; at < k; at++)
-        a->taker[at] = NOBODY;
+        a->owner[at] = NO_OWNER;
     for (size_t i = 0; i < k; i++) {
         memset(a->tried, 0, k * sizeof *a->tried);
-        if (!take_point(a, i))
+        if (!assign_point(a, i))
             return;
     }
     for (size_t at = 0; at < k; at++) {
-        a->chosen[a->taker[at]] = a->points[a->indices[at]];
+        a->chosen[a->owner[at]] = a->points[a->indices[at]];
         a->is_used[a->indices[at]] = true;
     }
-    emit(a);
+    emit_combination(a);
 }
 
 /* Binomial coefficient, or max + 1 when it is larger. */
-static int64_t combinations(size_t n, size_t k, int64_t max)
+static int64_t count_combinations(size_t n, size_t k, int64_t max)
 {
     __int128 count = 1;
     for (size_t i = 0; i < k; i++) {
@@ -199,7 +199,7 @@ static bool next_combination(size_t *indices, size_t n, size_t k)
     return true;
 }
 
-static void evaluate(struct attempt *a)
+static void evaluate_expressions(struct search *a)
 {
     struct kap_error err;
     for (size_t p = 0; p < a->npoints; p++) {
@@ -213,17 +213,17 @@ static void evaluate(struct attempt *a)
     }
 }
 
-static void combine(struct attempt *a)
+static void try_all_combinations(struct search *a)
 {
     const size_t k = a->s->cfg->nlambdas, n = a->npoints;
-    const int64_t max = a->s->cfg->max, count = n < k ? 0 : combinations(n, k, max);
+    const int64_t max = a->s->cfg->max, count = n < k ? 0 : count_combinations(n, k, max);
     a->matches = KAP_ARRAY(bool, n *k);
     a->indices = KAP_ARRAY(size_t, 2 * k);
-    a->taker = a->indices + k;
+    a->owner = a->indices + k;
     a->tried = KAP_ARRAY(bool, k + n);
     a->is_used = a->tried + k;
     a->chosen = KAP_ARRAY(const struct kap_point *, k);
-    evaluate(a);
+    evaluate_expressions(a);
     if (count > max) {
         kap_node_error(a->n, a->kg,
                        "refusing to perform combination as total combinations %lld exceeds max combinations %lld",
@@ -232,7 +232,7 @@ static void combine(struct attempt *a)
         for (size_t i = 0; i < k; i++)
             a->indices[i] = i;
         do
-            attempt(a);
+            try_combination(a);
         while (next_combination(a->indices, n, k));
     }
     for (size_t p = 0; p < n && count <= max; p++)
@@ -248,85 +248,85 @@ static void combine(struct attempt *a)
 
 static void combine_points(void *ctx, const struct kap_message *v, size_t n, int64_t time_ns)
 {
-    struct attempt *a = ctx;
+    struct search *a = ctx;
     a->points = KAP_ARRAY(const struct kap_point *, n);
     a->npoints = n;
     for (size_t i = 0; i < n; i++) {
         v[i].point->time_ns = time_ns;
         a->points[i] = v[i].point;
     }
-    combine(a);
+    try_all_combinations(a);
     kap_free((void *)a->points);
 }
 
-static bool differ(void *ctx, const struct kap_point *a, const struct kap_point *b)
+static bool is_other_series(void *ctx, const struct kap_point *a, const struct kap_point *b)
 {
     return a->name != b->name || !kap_tags_eq(a->tags, b->tags);
 }
 
-static void add(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
+static void add_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
-    struct attempt a = { .n = n, .s = s, .g = g, .kg = p->group };
+    struct search a = { .n = n, .s = s, .g = g, .kg = p->group };
     kap_same_time_add(&g->points, n, p, s->cfg->tolerance_ns,
-                      &(struct kap_same_time_fns){ differ, combine_points, &a });
+                      &(struct kap_same_time_fns){ is_other_series, combine_points, &a });
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct group *g = gs;
     if (!g->name)
         g->name = p->name;
-    add(n, state, g, p);
+    add_point(n, state, g, p);
 }
 
-static void pass_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
+static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     struct state *s = state;
     struct group *g = gs;
-    struct attempt a = { .n = n, .s = s, .g = g, .kg = kg };
-    kap_same_time_pass(&g->points, n, time_ns, s->cfg->tolerance_ns,
-                       &(struct kap_same_time_fns){ differ, combine_points, &a });
+    struct search a = { .n = n, .s = s, .g = g, .kg = kg };
+    kap_same_time_advance(&g->points, n, time_ns, s->cfg->tolerance_ns,
+                          &(struct kap_same_time_fns){ is_other_series, combine_points, &a });
 }
 
 /* Nothing older than this comes out of the group any more. `g` NULL: it has no state. */
-static int64_t passed(const struct state *s, const struct group *g, int64_t time_ns)
+static int64_t compute_output_time(const struct state *s, const struct group *g, int64_t time_ns)
 {
-    return kap_same_time_passed(g ? &g->points : NULL, time_ns, s->cfg->tolerance_ns);
+    return kap_same_time_output_progress(g ? &g->points : NULL, time_ns, s->cfg->tolerance_ns);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
-    pass_time(n, state, gs, b->group, b->time_ns);
-    kap_emit_barrier(n, &(struct kap_barrier){ passed(state, gs, b->time_ns), b->group });
+    advance_time(n, state, gs, b->group, b->time_ns);
+    kap_emit_barrier(n, &(struct kap_barrier){ compute_output_time(state, gs, b->time_ns), b->group });
 }
 
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct kap_progress out = *p;
     void *g;
-    kap_progress_groups(n, state, gs, p, pass_time);
-    out.time_ns = passed(state, gs, p->time_ns);
+    kap_progress_groups(n, state, gs, p, advance_time);
+    out.time_ns = compute_output_time(state, gs, p->time_ns);
     for (uint32_t i = 0; !p->group && kap_node_next_group(n, &i, NULL, &g);)
-        out.time_ns = passed(state, g, out.time_ns);
+        out.time_ns = compute_output_time(state, g, out.time_ns);
     kap_emit_progress(n, &out);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     ((struct group *)gs)->name = b->name;
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    add(n, state, gs, p);
+    add_point(n, state, gs, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
-    pass_time(n, state, gs, b->group, INT64_MAX);
+    advance_time(n, state, gs, b->group, INT64_MAX);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *g = gs;
@@ -343,8 +343,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
         kap_snap_point(&w, g->points.v[i].point);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     const struct state *s = state;
     struct group *g = gs;
@@ -369,15 +369,15 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
 
 /* ---- definition ---- */
 
-static void init(void *config)
+static void init_config(void *config)
 {
     struct config *c = config;
     c->delimiter = KAP_STR(".");
     c->max = 1000000;
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     c->lambdas = KAP_ARENA_ARRAY(arena, const struct kap_expr *, nargs + 1);
@@ -389,7 +389,7 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->as.n == 0)
@@ -430,21 +430,21 @@ static const struct kap_prop props[] = {
 };
 
 static const struct kap_node_run run = {
-    .holds = "points of the same time are gathered until a later one comes",
+    .wait_reason = "points of the same time are gathered until a later one comes",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_combine,
     .close = close_combine,
     .group_open = group_open,
     .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .barrier = barrier,
-    .progress = progress,
-    .save = save,
-    .load = load,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .progress = on_progress,
+    .save = save_state,
+    .load = load_state,
 };
 
 const struct kap_node_type kap_node_combine = {
@@ -456,9 +456,9 @@ const struct kap_node_type kap_node_combine = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct config),
-    .init = init,
-    .args = args,
+    .init = init_config,
+    .args = parse_args,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

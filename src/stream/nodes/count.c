@@ -5,51 +5,51 @@ struct acc {
     int64_t n;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     ((struct acc *)acc)->n = 0;
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     ((struct acc *)acc)->n++;
     return KAP_REDUCE_PASS;
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_i(((struct acc *)acc)->n) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_i(((struct acc *)acc)->n) });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void count_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                         struct kap_results *out)
 {
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_i((int64_t)col->ring->n) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_i((int64_t)col->ring->n) });
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     kap_snap_i64(w, ((const struct acc *)acc)->n);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     ((struct acc *)acc)->n = kap_snap_get_i64(r);
 }
 
 static const struct kap_reducer reducer = {
     .name = "count",
-    .takes_all = true,
+    .ignores_values = true,
     .accepts = KAP_ACCEPT_ALL,
-    .empty_ok = true,
-    .reset = reset,
-    .add = add,
-    .emit = emit,
-    .column = column,
+    .has_empty_result = true,
+    .reset = reset_acc,
+    .add = add_value,
+    .emit = compute_result,
+    .column = count_column,
     .column_accepts = KAP_ACCEPT_ALL,
-    .save = save,
-    .load = load,
+    .save = save_acc,
+    .load = load_acc,
 };
 
 KAP_REDUCE_NODE(count_field, "count", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,

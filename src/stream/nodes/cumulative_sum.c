@@ -2,74 +2,74 @@
 #include "stream/nodes/reduce.h"
 
 struct acc {
-    bool has;
+    bool has_value;
     int64_t time_ns;
-    struct kap_value v;
+    struct kap_value sum;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
-    *(struct acc *)acc = (struct acc){ .v = type == KAP_INT ? kap_value_i(0) : kap_value_f(0) };
+    *(struct acc *)acc = (struct acc){ .sum = type == KAP_INT ? kap_value_i(0) : kap_value_f(0) };
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
     if (v.type == KAP_INT)
-        a->v.i = kap_add_wrap(a->v.i, v.i);
+        a->sum.i = kap_add_wrap(a->sum.i, v.i);
     else
-        a->v.f += v.f;
+        a->sum.f += v.f;
     a->time_ns = p->time_ns;
-    a->has = true;
+    a->has_value = true;
     return KAP_REDUCE_PASS;
 }
 
 static void to_floats(void *acc)
 {
     struct acc *a = acc;
-    a->v = kap_as_float(a->v);
+    a->sum = kap_as_float(a->sum);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
-    if (a->has)
-        kap_results_add(out, (struct kap_reduced){ .v = a->v, .timed = true, .time_ns = a->time_ns });
+    if (a->has_value)
+        kap_results_add(out, (struct kap_reduce_result){ .v = a->sum, .has_time = true, .time_ns = a->time_ns });
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
-    kap_snap_u64(w, a->has);
+    kap_snap_u64(w, a->has_value);
     kap_snap_i64(w, a->time_ns);
-    kap_snap_value(w, &a->v);
+    kap_snap_value(w, &a->sum);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
-    a->has = kap_snap_get_u64(r) != 0;
+    a->has_value = kap_snap_get_u64(r) != 0;
     a->time_ns = kap_snap_get_i64(r);
-    a->v = kap_snap_get_value(r);
+    a->sum = kap_snap_get_value(r);
 }
 
-static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
-    ret->unlimited = true;
+    ret->is_unlimited = true;
 }
 
 static const struct kap_reducer reducer = {
     .name = "cumulativeSum",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .transform = true,
-    .reset = reset,
-    .add = add,
+    .is_transform = true,
+    .reset = reset_acc,
+    .add = add_value,
     .to_floats = to_floats,
-    .emit = emit,
-    .save = save,
-    .load = load,
-    .reach = reach,
+    .emit = compute_result,
+    .save = save_acc,
+    .load = load_acc,
+    .lookback = get_lookback,
 };
 
 KAP_REDUCE_NODE(cumulative_sum, "cumulativeSum", KAP_EDGE_SAME, "(field string)", kap_reduce_args,

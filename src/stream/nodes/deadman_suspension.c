@@ -23,22 +23,22 @@ void kap_deadman_suspension_end_problem(struct kap_deadman_suspension *x, const 
 bool kap_deadman_suspension_withholds_rate(struct kap_deadman_suspension *x, struct kap_node *n, int64_t time_ns,
                                            bool is_low)
 {
-    if (time_ns != x->report_ns) {
-        x->report_ns = time_ns;
+    if (time_ns != x->interval_end_ns) {
+        x->interval_end_ns = time_ns;
         x->refused_ns = find_refusal(x, n, time_ns);
-        if (!x->refused_ns || !x->withholds)
+        if (!x->refused_ns || !x->has_withheld)
             kap_deadman_suspension_end_problem(x, n);
-        x->withholds = false;
+        x->has_withheld = false;
     }
     if (!is_low || !x->refused_ns)
         return false;
     const bool is_lag = x->refused_ns == kap_node_find_input_lag(n, time_ns);
-    if (!x->withholds)
+    if (!x->has_withheld)
         kap_problem_raise(KAP_PROBLEM_DEADMAN_SUSPENDED, kap_node_task(n),
                           "the deadman of task %.*s does not report its silent groups, as %s",
                           KAP_STR_ARG(kap_node_task(n)),
                           is_lag ? "its input from Kafka was behind" : "writes to its database were refused");
-    x->withholds = x->has_problem = true;
+    x->has_withheld = x->has_problem = true;
     kap_node_note_dropped(n, 1,
                           is_lag ? "the input from Kafka was behind in this interval"
                                  : "the server has refused writes in this interval");

@@ -7,10 +7,10 @@
 #include "stream/runtime/node.h"
 
 struct kap_deadman_suspension {
-    int64_t interval_ns; /* 0: the node is no part of a deadman */
-    int64_t refused_ns;  /* the latest known time at which writes were refused; 0: there is none */
-    int64_t report_ns;   /* the end of the latest interval */
-    bool withholds;      /* a rate of that interval was withheld */
+    int64_t interval_ns;     /* 0: the node is no part of a deadman */
+    int64_t refused_ns;      /* the latest known time at which writes were refused; 0: there is none */
+    int64_t interval_end_ns; /* the end of the latest interval */
+    bool has_withheld;       /* a rate of that interval was withheld */
     bool has_problem;
 };
 

@@ -14,7 +14,7 @@ struct state {
     const struct config *cfg;
 };
 
-static void default_fields(struct kap_node *n, void *state, const struct kap_point *p)
+static void add_default_fields(struct kap_node *n, void *state, const struct kap_point *p)
 {
     struct state *s = state;
     kap_field_buf_copy(&s->retag.fields, p->fields, p->nfields);
@@ -29,7 +29,7 @@ static void default_fields(struct kap_node *n, void *state, const struct kap_poi
 }
 
 /* The tags with what was missing or empty; a reference. */
-static const struct kap_tags *default_tags(struct kap_node *n, void *state, const struct kap_tags *tags)
+static const struct kap_tags *add_default_tags(struct kap_node *n, void *state, const struct kap_tags *tags)
 {
     struct state *s = state;
     bool changed = false;
@@ -48,19 +48,19 @@ static const struct kap_tags *default_tags(struct kap_node *n, void *state, cons
 }
 
 /* For the counters a batch is one more point, and one without fields, as in the reference. */
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     kap_node_count(n, FIELDS_DEFAULTED, (int64_t)((const struct state *)state)->cfg->fields.n);
     kap_retag_begin(n, state, gs, b, in);
 }
 
-static struct kap_group *group_of(struct kap_node *n, void *state, const struct kap_point *p,
-                                  const struct kap_tags *tags)
+static struct kap_group *find_new_group(struct kap_node *n, void *state, const struct kap_point *p,
+                                        const struct kap_tags *tags)
 {
     return tags == p->tags ? kap_group_ref(p->group) : kap_regroup(n, p->group, p->name, tags);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
     for (size_t i = 0; i < s->cfg->tags.n; i++) {
@@ -74,7 +74,7 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
 
 static enum kap_status open_default(struct kap_node *n, void *state, struct kap_error *err)
 {
-    static const struct kap_retag_ops ops = { default_fields, default_tags, group_of };
+    static const struct kap_retag_ops ops = { add_default_fields, add_default_tags, find_new_group };
     struct state *s = state;
     s->retag.ops = &ops;
     s->cfg = kap_node_config(n);
@@ -98,7 +98,7 @@ static enum kap_status set_tag(void *config, struct kap_arena *arena, const stru
     return kap_keyed_set_string(&((struct config *)config)->tags, arena, args, nargs, "tag", err);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     c->tags |= cfg->tags.n > 0;
@@ -107,7 +107,7 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
     kap_columns_below(node, c);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     return kap_keyed_check_fields(&((const struct config *)node->config)->fields, err);
 }
@@ -133,12 +133,12 @@ static const struct kap_node_run run = {
     .open = open_default,
     .close = close_default,
     .point = kap_retag_point,
-    .begin = begin,
+    .begin = on_batch_begin,
     .batch_point = kap_retag_batch_point,
     .end = kap_retag_end,
-    .barrier = barrier,
+    .barrier = on_barrier,
     .counters = counters,
-    .needs = needs,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_default = {
@@ -150,6 +150,6 @@ const struct kap_node_type kap_node_default = {
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

@@ -16,7 +16,7 @@ struct state {
     size_t nfields, ntags;
 };
 
-static const struct kap_sym **syms(struct kap_strings s)
+static const struct kap_sym **intern_names(struct kap_strings s)
 {
     const struct kap_sym **v = KAP_ARRAY(const struct kap_sym *, s.n + 1);
     for (size_t i = 0; i < s.n; i++)
@@ -51,8 +51,8 @@ static const struct kap_tags *delete_tags(struct kap_node *n, void *state, const
 }
 
 /* A deleted tag is no dimension any more. A reference. */
-static struct kap_group *group_of(struct kap_node *n, void *state, const struct kap_point *p,
-                                  const struct kap_tags *tags)
+static struct kap_group *find_new_group(struct kap_node *n, void *state, const struct kap_point *p,
+                                        const struct kap_tags *tags)
 {
     const struct state *s = state;
     const struct kap_dims *old = p->group->dims;
@@ -66,7 +66,7 @@ static struct kap_group *group_of(struct kap_node *n, void *state, const struct 
     return kap_groups_get(kap_node_groups(n), &d, p->name, tags);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
     for (size_t i = 0; i < s->ntags; i++)
@@ -77,13 +77,13 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
 
 static enum kap_status open_delete(struct kap_node *n, void *state, struct kap_error *err)
 {
-    static const struct kap_retag_ops ops = { delete_fields, delete_tags, group_of };
+    static const struct kap_retag_ops ops = { delete_fields, delete_tags, find_new_group };
     const struct config *c = kap_node_config(n);
     struct state *s = state;
     s->retag.ops = &ops;
-    s->fields = syms(c->fields);
+    s->fields = intern_names(c->fields);
     s->nfields = c->fields.n;
-    s->tags = syms(c->tags);
+    s->tags = intern_names(c->tags);
     s->ntags = c->tags.n;
     return KAP_OK;
 }
@@ -96,7 +96,7 @@ static void close_delete(struct kap_node *n, void *state)
     kap_retag_done(&s->retag);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     c->tags |= cfg->tags.n > 0;
@@ -129,9 +129,9 @@ static const struct kap_node_run run = {
     .begin = kap_retag_begin,
     .batch_point = kap_retag_batch_point,
     .end = kap_retag_end,
-    .barrier = barrier,
+    .barrier = on_barrier,
     .counters = counters,
-    .needs = needs,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_delete = {

@@ -19,21 +19,21 @@ struct state {
     const struct config *cfg;
     const struct kap_sym *field, *as;
     struct kap_field_buf fields;
-    int64_t stats_ns; /* below a stats node: its interval; else 0 */
-    bool goes_on;     /* below one: there was no pause before what was loaded */
-    bool of_batches;
-    struct kap_deadman_suspension excuse;
+    int64_t stats_interval_ns; /* below a stats node: its interval; else 0 */
+    bool is_continuous;        /* below one: there was no pause before what was loaded */
+    bool has_batch_input;
+    struct kap_deadman_suspension suspension;
 };
 
 struct group {
-    bool has, late; /* late: the latest point was older than time_ns */
+    bool has_previous, is_late; /* late: the latest point was older than time_ns */
     double value, late_value;
     int64_t time_ns, late_ns;
     int64_t before_ns; /* with acrossBatches(): the latest point of the batches before */
 };
 
-enum { SNAPSHOT_VERSION = 2 }; /* 1 did not know late points */
-enum { EXCUSED_VERSION = 3 };  /* only while writes were refused in the present interval: the time of that follows */
+enum { SNAPSHOT_VERSION = 2 };   /* 1 did not know late points */
+enum { SUSPENSION_VERSION = 3 }; /* only while writes were refused in the present interval: the time of that follows */
 
 void kap_derivative_set_low_rate(struct kap_graph_node *derivative, double rate)
 {
@@ -51,26 +51,26 @@ static enum kap_status open_derivative(struct kap_node *n, void *state, struct k
     s->cfg = kap_node_config(n);
     s->field = kap_sym(s->cfg->field);
     s->as = kap_sym(s->cfg->as);
-    s->stats_ns = kap_stats_interval(kap_node_graph(n)->parents[0]);
-    s->excuse.interval_ns = feeds_only_alert(kap_node_graph(n)) ? s->stats_ns : 0;
-    s->of_batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
+    s->stats_interval_ns = kap_stats_interval(kap_node_graph(n)->parents[0]);
+    s->suspension.interval_ns = feeds_only_alert(kap_node_graph(n)) ? s->stats_interval_ns : 0;
+    s->has_batch_input = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
     return KAP_OK;
 }
 
 static void close_derivative(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    kap_deadman_suspension_end_problem(&s->excuse, n);
+    kap_deadman_suspension_end_problem(&s->suspension, n);
     kap_field_buf_done(&s->fields);
 }
 
 /* A counter's value that comes late is no fall. Those behind it that are late as well follow it: they were held up, or the clock was
  * ahead before. */
-static bool rate_of_late(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
+static bool compute_late_rate(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
 {
-    const bool follows = g->late && time_ns > g->late_ns;
+    const bool follows = g->is_late && time_ns > g->late_ns;
     const double elapsed_ns = (double)(time_ns - g->late_ns), diff = value - g->late_value;
-    g->late = true;
+    g->is_late = true;
     g->late_value = value;
     g->late_ns = time_ns;
     *ret = follows ? diff / (elapsed_ns / (double)s->cfg->unit_ns) : 0;
@@ -78,21 +78,21 @@ static bool rate_of_late(const struct state *s, struct group *g, double value, i
 }
 
 /* The rate of change since the previous point with another time; false: nothing to emit. */
-static bool rate(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
+static bool compute_rate(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
 {
     const struct group before = *g;
-    const bool back = s->cfg->non_negative && before.has && time_ns < before.time_ns;
-    if (back && !s->of_batches)
-        return rate_of_late(s, g, value, time_ns, ret);
-    *g = (struct group){ .has = true, .value = value, .time_ns = time_ns };
-    if (!before.has)
+    const bool is_older = s->cfg->non_negative && before.has_previous && time_ns < before.time_ns;
+    if (is_older && !s->has_batch_input)
+        return compute_late_rate(s, g, value, time_ns, ret);
+    *g = (struct group){ .has_previous = true, .value = value, .time_ns = time_ns };
+    if (!before.has_previous)
         return false;
     /* The rows of a query may begin with the newest. */
-    const double elapsed_ns = (double)(back ? before.time_ns - time_ns : time_ns - before.time_ns);
-    const double diff = back ? before.value - value : value - before.value;
+    const double elapsed_ns = (double)(is_older ? before.time_ns - time_ns : time_ns - before.time_ns);
+    const double diff = is_older ? before.value - value : value - before.value;
     /* A stats node that skipped an interval: the process was suspended, and its counts have no meaning for that
      * time. So a deadman does not take a pause of the server for missing data. */
-    if (s->stats_ns && time_ns - before.time_ns > s->stats_ns)
+    if (s->stats_interval_ns && time_ns - before.time_ns > s->stats_interval_ns)
         return false;
     if (s->cfg->non_negative && diff < 0)
         return false;
@@ -100,8 +100,8 @@ static bool rate(const struct state *s, struct group *g, double value, int64_t t
     return true;
 }
 
-static bool rate_of_point(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p,
-                          double *ret)
+static bool compute_point_rate(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p,
+                               double *ret)
 {
     const struct kap_value *v = kap_point_field(p, s->field);
     if (!v || (v->type != KAP_FLOAT && v->type != KAP_INT)) {
@@ -110,10 +110,10 @@ static bool rate_of_point(struct kap_node *n, const struct state *s, struct grou
         return false;
     }
     const double value = v->type == KAP_INT ? (double)v->i : v->f;
-    if (!g->has || g->time_ns != p->time_ns) {
-        const bool has_rate = rate(s, g, value, p->time_ns, ret);
-        if (!has_rate && s->of_batches)
-            kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
+    if (!g->has_previous || g->time_ns != p->time_ns) {
+        const bool has_rate = compute_rate(s, g, value, p->time_ns, ret);
+        if (!has_rate && s->has_batch_input)
+            kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drop_reason);
         return has_rate;
     }
     g->value = value;
@@ -121,14 +121,14 @@ static bool rate_of_point(struct kap_node *n, const struct state *s, struct grou
     return false;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     double v;
-    if (!rate_of_point(n, s, gs, p, &v))
+    if (!compute_point_rate(n, s, gs, p, &v))
         return;
-    if (s->excuse.interval_ns &&
-        kap_deadman_suspension_withholds_rate(&s->excuse, n, p->time_ns, v <= s->cfg->low_rate))
+    if (s->suspension.interval_ns &&
+        kap_deadman_suspension_withholds_rate(&s->suspension, n, p->time_ns, v <= s->cfg->low_rate))
         return;
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     kap_field_buf_set(&s->fields, s->as, kap_value_f(v));
@@ -136,10 +136,10 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     kap_emit_point(n, &q);
 }
 
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
-    const int field = kap_rows_find(r, s->field), place = kap_rows_find(r, s->as);
+    const int field = kap_rows_find(r, s->field), result_index = kap_rows_find(r, s->as);
     const union kap_cell *v = field < 0 || r->nfields == KAP_ROWS_FIELDS ? NULL : kap_rows_cells(r, (uint32_t)field);
     const enum kap_type type = v ? r->fields[field].type : KAP_MISSING;
     union kap_cell *rates = kap_rows_column(r);
@@ -151,36 +151,37 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     uint32_t k = 0;
     memcpy(fields, r->fields, r->nfields * sizeof *fields);
     memset(rates, 0, KAP_ROWS_MAX * sizeof *rates);
-    out.nfields += place < 0;
-    fields[place < 0 ? r->nfields : (uint32_t)place] = (struct kap_rows_field){ s->as, KAP_FLOAT, 0, rates };
+    out.nfields += result_index < 0;
+    fields[result_index < 0 ? r->nfields : (uint32_t)result_index] = (struct kap_rows_field){ s->as, KAP_FLOAT, 0,
+                                                                                              rates };
     out.fields = fields;
     out.at = at;
     for (out.n = 0; k < r->n; k++) {
         struct group *g = gs[k];
         const uint8_t i = r->at[k];
         const int64_t time_ns = r->points->time_ns[i];
-        if (g->has && g->time_ns == time_ns) /* an error */
+        if (g->has_previous && g->time_ns == time_ns) /* an error */
             break;
         at[out.n] = i;
-        out.n += rate(s, g, type == KAP_INT ? (double)v[i].i : v[i].f, time_ns, &rates[i].f);
+        out.n += compute_rate(s, g, type == KAP_INT ? (double)v[i].i : v[i].f, time_ns, &rates[i].f);
     }
     kap_emit_rows(n, &out);
     return k;
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
     nb.size_hint = b->size_hint ? b->size_hint - 1 : 0;
     struct group *g = gs;
     if (((const struct state *)state)->cfg->across_batches)
-        g->before_ns = g->has ? g->time_ns : INT64_MIN;
+        g->before_ns = g->has_previous ? g->time_ns : INT64_MIN;
     else
-        g->has = false;
+        g->has_previous = false;
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct group *g = gs;
@@ -190,10 +191,10 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
         kap_node_note_dropped(n, 1, "it is not newer than the previous batch");
         return;
     }
-    const bool any = rate_of_point(n, s, g, p, &v);
-    if (s->cfg->across_batches && newest.has && p->time_ns < newest.time_ns)
+    const bool has_rate = compute_point_rate(n, s, g, p, &v);
+    if (s->cfg->across_batches && newest.has_previous && p->time_ns < newest.time_ns)
         *g = newest;
-    if (!any)
+    if (!has_rate)
         return;
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     kap_field_buf_set(&s->fields, s->as, kap_value_f(v));
@@ -201,14 +202,15 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     kap_emit_batch_point(n, &q);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct group *g = gs;
-    if (kg ? !g->has : ((const struct state *)state)->stats_ns == 0)
+    if (kg ? !g->has_previous : ((const struct state *)state)->stats_interval_ns == 0)
         return;
     const int64_t refused_ns = kg ? 0
-                                  : kap_deadman_suspension_find_unreported(&((const struct state *)state)->excuse, n);
-    struct kap_snap w = kap_snap_writer(out, refused_ns ? EXCUSED_VERSION : SNAPSHOT_VERSION);
+                                  : kap_deadman_suspension_find_unreported(&((const struct state *)state)->suspension,
+                                                                           n);
+    struct kap_snap w = kap_snap_writer(out, refused_ns ? SUSPENSION_VERSION : SNAPSHOT_VERSION);
     if (!kg) {
         kap_snap_i64(&w, kap_node_now(n));
         if (refused_ns)
@@ -217,52 +219,52 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     }
     kap_snap_f64(&w, g->value);
     kap_snap_i64(&w, g->time_ns);
-    kap_snap_byte(&w, g->late);
+    kap_snap_byte(&w, g->is_late);
     kap_snap_f64(&w, g->late_value);
     kap_snap_i64(&w, g->late_ns);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct state *s = state;
     struct group *g = gs;
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, 1, EXCUSED_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, SUSPENSION_VERSION, err));
     if (!kg) {
         const int64_t saved_ns = kap_snap_get_i64(&r);
-        const int64_t refused_ns = r.version == EXCUSED_VERSION ? kap_snap_get_i64(&r) : 0;
-        s->excuse.refused_ns = refused_ns > 0 ? refused_ns : 0;
-        s->goes_on = s->stats_ns && kap_stats_go_on(n, kap_node_graph(n)->parents[0], saved_ns);
+        const int64_t refused_ns = r.version == SUSPENSION_VERSION ? kap_snap_get_i64(&r) : 0;
+        s->suspension.refused_ns = refused_ns > 0 ? refused_ns : 0;
+        s->is_continuous = s->stats_interval_ns && kap_stats_can_resume(n, kap_node_graph(n)->parents[0], saved_ns);
         return kap_snap_end(&r, err);
     }
-    if (s->stats_ns && !s->goes_on)
+    if (s->stats_interval_ns && !s->is_continuous)
         return KAP_OK;
     g->value = kap_snap_get_f64(&r);
     g->time_ns = kap_snap_get_i64(&r);
-    g->has = true;
+    g->has_previous = true;
     if (r.version > 1) {
-        g->late = kap_snap_get_byte(&r) != 0;
+        g->is_late = kap_snap_get_byte(&r) != 0;
         g->late_value = kap_snap_get_f64(&r);
         g->late_ns = kap_snap_get_i64(&r);
     }
     return kap_snap_end(&r, err);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     kap_columns_pass(node, c, kap_sym(cfg->as));
     kap_columns_add(c, kap_sym(cfg->field));
 }
 
-static void init(void *config)
+static void init_config(void *config)
 {
     ((struct config *)config)->unit_ns = INT64_C(1000000000);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, "derivative", err));
@@ -293,32 +295,32 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
     return kap_query_precheck_state(node, c->across_batches, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
-    ret->points = kap_state_goes_on(node, ((const struct config *)node->config)->across_batches);
+    ret->points = kap_is_state_continuous(node, ((const struct config *)node->config)->across_batches);
 }
 
-static int64_t latest_ns(const void *state, const void *gs)
+static int64_t get_latest_ns(const void *state, const void *gs)
 {
     const struct group *g = gs;
-    return g->has ? g->time_ns : INT64_MIN;
+    return g->has_previous ? g->time_ns : INT64_MIN;
 }
 
 static const struct kap_node_run run = {
-    .drops = "it is the first of its group, or with nonNegative() the value fell or came late",
+    .drop_reason = "it is the first of its group, or with nonNegative() the value fell or came late",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_derivative,
     .close = close_derivative,
-    .point = point,
-    .rows = rows,
-    .begin = begin,
-    .batch_point = batch_point,
-    .save = save,
-    .load = load,
-    .reach = reach,
-    .latest_ns = latest_ns,
-    .needs = needs,
+    .point = on_point,
+    .rows = on_rows,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .save = save_state,
+    .load = load_state,
+    .lookback = get_lookback,
+    .latest_ns = get_latest_ns,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_derivative = {
@@ -329,8 +331,8 @@ const struct kap_node_type kap_node_derivative = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .init = init,
-    .args = args,
+    .init = init_config,
+    .args = parse_args,
     .props = props,
     .precheck = precheck,
     .run = &run,

@@ -2,28 +2,28 @@
 #include "stream/nodes/reduce.h"
 
 struct acc {
-    bool has, ready; /* a value is there; `diff` was not emitted yet */
+    bool has_value, has_diff; /* a value is there; `diff` was not emitted yet */
     int64_t time_ns;
     struct kap_value v, diff;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     *(struct acc *)acc = (struct acc){ 0 };
 }
 
 /* Of points of one time the first counts. */
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
-    if (a->has && a->time_ns == p->time_ns)
+    if (a->has_value && a->time_ns == p->time_ns)
         return KAP_REDUCE_PASS;
-    if (a->has) {
+    if (a->has_value) {
         a->diff = v.type == KAP_INT ? kap_value_i(kap_sub_wrap(v.i, a->v.i)) : kap_value_f(v.f - a->v.f);
-        a->ready = true;
+        a->has_diff = true;
     }
-    a->has = true;
+    a->has_value = true;
     a->time_ns = p->time_ns;
     a->v = v;
     return KAP_REDUCE_PASS;
@@ -35,32 +35,32 @@ static void to_floats(void *acc)
     a->v = kap_as_float(a->v);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     struct acc *a = acc;
-    if (!a->ready)
+    if (!a->has_diff)
         return;
-    a->ready = false;
-    kap_results_add(out, (struct kap_reduced){ .v = a->diff, .timed = true, .time_ns = a->time_ns });
+    a->has_diff = false;
+    kap_results_add(out, (struct kap_reduce_result){ .v = a->diff, .has_time = true, .time_ns = a->time_ns });
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
-    kap_snap_u64(w, a->has);
+    kap_snap_u64(w, a->has_value);
     kap_snap_i64(w, a->time_ns);
     kap_snap_value(w, &a->v);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
-    a->has = kap_snap_get_u64(r) != 0;
+    a->has_value = kap_snap_get_u64(r) != 0;
     a->time_ns = kap_snap_get_i64(r);
     a->v = kap_snap_get_value(r);
 }
 
-static int64_t latest_ns(const void *acc)
+static int64_t get_latest_ns(const void *acc)
 {
     return ((const struct acc *)acc)->time_ns;
 }
@@ -68,15 +68,15 @@ static int64_t latest_ns(const void *acc)
 static const struct kap_reducer reducer = {
     .name = "difference",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .transform = true,
-    .reset = reset,
-    .add = add,
+    .is_transform = true,
+    .reset = reset_acc,
+    .add = add_value,
     .to_floats = to_floats,
-    .emit = emit,
-    .save = save,
-    .load = load,
-    .reach = kap_lookback_one_point,
-    .latest_ns = latest_ns,
+    .emit = compute_result,
+    .save = save_acc,
+    .load = load_acc,
+    .lookback = kap_lookback_one_point,
+    .latest_ns = get_latest_ns,
 };
 
 KAP_REDUCE_NODE(difference, "difference", KAP_EDGE_SAME, "(field string)", kap_reduce_args,

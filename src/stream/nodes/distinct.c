@@ -14,7 +14,7 @@ struct acc {
     uint64_t nans;
 };
 
-static void clear(struct acc *a)
+static void clear_values(struct acc *a)
 {
     void *item;
     for (size_t i = 0; a->seen && kap_map_next(a->seen, &i, NULL, &item);)
@@ -23,14 +23,14 @@ static void clear(struct acc *a)
     *a = (struct acc){ 0 };
 }
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     struct acc *a = acc;
-    clear(a);
+    clear_values(a);
     a->seen = kap_map_new();
 }
 
-static void insert(struct acc *a, const struct kap_value *v, int64_t time_ns)
+static void insert_value(struct acc *a, const struct kap_value *v, int64_t time_ns)
 {
     char number[9] = { 0 };
     struct kap_str key = kap_strn(number, sizeof number);
@@ -68,22 +68,22 @@ static void to_floats(void *acc)
     void *v;
     for (size_t i = 0; kap_map_next(ints.seen, &i, NULL, &v);) {
         const struct kap_value f = kap_as_float(((struct item *)v)->v);
-        insert(a, &f, ((struct item *)v)->time_ns);
+        insert_value(a, &f, ((struct item *)v)->time_ns);
     }
-    clear(&ints);
+    clear_values(&ints);
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
-    insert(acc, &v, p->time_ns);
+    insert_value(acc, &v, p->time_ns);
     return KAP_REDUCE_PASS;
 }
 
 /* By the time of the first appearance, then by value. */
-static int by_time(const void *a, const void *b)
+static int compare_results(const void *a, const void *b)
 {
-    const struct kap_reduced *x = a, *y = b;
+    const struct kap_reduce_result *x = a, *y = b;
     if (x->time_ns != y->time_ns)
         return x->time_ns < y->time_ns ? -1 : 1;
     switch (x->v.type) {
@@ -94,23 +94,23 @@ static int by_time(const void *a, const void *b)
     }
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
     void *v;
     for (size_t i = 0; kap_map_next(a->seen, &i, NULL, &v);) {
         const struct item *item = v;
-        kap_results_add(out, (struct kap_reduced){ .v = item->v, .timed = true, .time_ns = item->time_ns });
+        kap_results_add(out, (struct kap_reduce_result){ .v = item->v, .has_time = true, .time_ns = item->time_ns });
     }
-    kap_sort_stable(out->v, out->n, sizeof *out->v, by_time);
+    kap_sort_stable(out->v, out->n, sizeof *out->v, compare_results);
 }
 
-static void done(void *acc)
+static void free_values(void *acc)
 {
-    clear(acc);
+    clear_values(acc);
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
     kap_snap_u64(w, kap_map_len(a->seen));
@@ -122,25 +122,25 @@ static void save(const void *acc, struct kap_snap *w)
     }
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         const int64_t time_ns = kap_snap_get_i64(r);
         const struct kap_value v = kap_snap_get_value(r);
-        insert(acc, &v, time_ns);
+        insert_value(acc, &v, time_ns);
     }
 }
 
 static const struct kap_reducer reducer = {
     .name = "distinct",
     .accepts = KAP_ACCEPT_ALL,
-    .reset = reset,
-    .add = add,
+    .reset = reset_acc,
+    .add = add_value,
     .to_floats = to_floats,
-    .emit = emit,
-    .done = done,
-    .save = save,
-    .load = load,
+    .emit = compute_result,
+    .done = free_values,
+    .save = save_acc,
+    .load = load_acc,
 };
 
 KAP_REDUCE_NODE(distinct, "distinct", KAP_EDGE_BATCH, "(field string)", kap_reduce_args,

@@ -1,20 +1,20 @@
 #include "stream/nodes/autoscale.h"
 #include "stream/nodes/nodes.h"
 
-static void init(void *config)
+static void init_config(void *config)
 {
-    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .what = { .service = "ec2" }, .min = 1 };
+    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .target = { .service = "ec2" }, .min = 1 };
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     return kap_autoscale_check(node->config, "GroupName", "GroupNameTag", err);
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.cluster, "cluster", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.cluster, "cluster", NULL,
                 "The id of a [[ec2]] section of the configuration."),
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.name, "groupName", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.name, "groupName", NULL,
                 "The name of the Auto Scaling group."),
     KAP_PROP_AT(STRING, struct kap_autoscale_config, name_tag, "groupNameTag", NULL,
                 "A tag of the points that contains the name, instead of groupName."),
@@ -33,8 +33,8 @@ const struct kap_node_type kap_node_ec2_autoscale = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct kap_autoscale_config),
-    .init = init,
+    .init = init_config,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &kap_autoscale_run,
 };

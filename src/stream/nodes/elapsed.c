@@ -4,12 +4,12 @@
 
 struct acc {
     int n;                           /* points seen, up to 2 */
-    bool late;                       /* the latest point was older than newest_ns */
+    bool is_late;                    /* the latest point was older than newest_ns */
     int64_t newest_ns, late_ns;      /* late_ns: its time */
     int64_t previous_ns, current_ns; /* what is emitted */
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     *(struct acc *)acc = (struct acc){ 0 };
 }
@@ -18,40 +18,41 @@ static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type ty
  * ahead before. */
 static void add_late(struct acc *a, int64_t time_ns)
 {
-    const bool follows = a->late && time_ns >= a->late_ns;
+    const bool follows = a->is_late && time_ns >= a->late_ns;
     a->previous_ns = follows ? a->late_ns : a->newest_ns;
     a->current_ns = follows ? time_ns : a->newest_ns;
-    a->late = true;
+    a->is_late = true;
     a->late_ns = time_ns;
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
-    if (a->n && p->time_ns < a->newest_ns && !c->of_batches) {
+    if (a->n && p->time_ns < a->newest_ns && !c->has_batch_input) {
         add_late(a, p->time_ns);
     } else {
         a->previous_ns = a->newest_ns;
         a->newest_ns = a->current_ns = p->time_ns;
-        a->late = false;
+        a->is_late = false;
     }
     a->n = a->n < 2 ? a->n + 1 : 2;
     return KAP_REDUCE_PASS;
 }
 
 /* The rows of a query may begin with the newest. */
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
     if (a->n < 2)
         return;
     const int64_t from_ns = KAP_MIN(a->previous_ns, a->current_ns), to_ns = KAP_MAX(a->previous_ns, a->current_ns);
     const int64_t span = kap_sub_wrap(to_ns, from_ns) / c->unit_ns;
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_i(span), .timed = true, .time_ns = a->current_ns });
+    kap_results_add(out,
+                    (struct kap_reduce_result){ .v = kap_value_i(span), .has_time = true, .time_ns = a->current_ns });
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
     kap_snap_i64(w, a->n);
@@ -59,10 +60,10 @@ static void save(const void *acc, struct kap_snap *w)
     kap_snap_i64(w, a->current_ns);
     kap_snap_i64(w, a->newest_ns);
     kap_snap_i64(w, a->late_ns);
-    kap_snap_byte(w, a->late);
+    kap_snap_byte(w, a->is_late);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
     a->n = kap_snap_get_i64(r) >= 2 ? 2 : 1;
@@ -72,36 +73,36 @@ static void load(void *acc, struct kap_snap *r)
         return;
     a->newest_ns = kap_snap_get_i64(r);
     a->late_ns = kap_snap_get_i64(r);
-    a->late = kap_snap_get_byte(r) != 0;
+    a->is_late = kap_snap_get_byte(r) != 0;
 }
 
 /* Pauses may last longer; this is enough for most rules. */
-static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->ns = 3600 * INT64_C(1000000000);
 }
 
-static int64_t latest_ns(const void *acc)
+static int64_t get_latest_ns(const void *acc)
 {
     return ((const struct acc *)acc)->newest_ns;
 }
 
 static const struct kap_reducer reducer = {
     .name = "elapsed",
-    .takes_all = true,
+    .ignores_values = true,
     .accepts = KAP_ACCEPT_ALL,
-    .transform = true,
-    .reset = reset,
-    .add = add,
-    .emit = emit,
-    .save = save,
-    .load = load,
-    .reach = reach,
-    .latest_ns = latest_ns,
+    .is_transform = true,
+    .reset = reset_acc,
+    .add = add_value,
+    .emit = compute_result,
+    .save = save_acc,
+    .load = load_acc,
+    .lookback = get_lookback,
+    .latest_ns = get_latest_ns,
 };
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct kap_reduce_config *c = config;
     KAP_TRY(kap_reduce_args_n(c, arena, args, nargs, 2, err));
@@ -109,9 +110,9 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     if (args[1].value.i <= 0)
         return kap_fail(err, KAP_EINVAL, "elapsed: the unit must be positive");
     c->unit_ns = args[1].value.i;
-    c->of_batches = node->nparents && node->parents[0]->edge == KAP_EDGE_BATCH;
+    c->has_batch_input = node->nparents && node->parents[0]->edge == KAP_EDGE_BATCH;
     return KAP_OK;
 }
 
-KAP_REDUCE_NODE(elapsed, "elapsed", KAP_EDGE_SAME, "(field string, unit duration)", args,
+KAP_REDUCE_NODE(elapsed, "elapsed", KAP_EDGE_SAME, "(field string, unit duration)", parse_args,
                 "The time between a point and the previous one, in whole units.");

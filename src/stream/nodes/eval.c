@@ -10,20 +10,20 @@ struct config {
     const struct kap_expr **lambdas;
     size_t nlambdas;
     struct kap_strings as, tags, keep;
-    bool keep_flag; /* keep() was called */
+    bool has_keep; /* keep() was called */
 };
 
 /* Where the values of an output field come from. */
 struct source {
-    bool result; /* of an expression, else a field of the input */
-    uint32_t at;
+    bool is_result; /* of an expression, else a field of the input */
+    uint32_t index;
 };
 
 /* What was found out with a point whose fields had these keys in this order, which is that of nearly all. It is for
  * points without a tag that has the name of a field or result that is read. */
 struct plan {
-    bool usable;
-    uint64_t names; /* that are read, one bit for each */
+    bool is_usable;
+    uint64_t name_bits; /* that are read, one bit for each */
     const struct kap_sym **in;
     uint32_t nin, cap_in;
     struct source *out;
@@ -33,7 +33,7 @@ struct plan {
 struct expression {
     struct kap_lambda *lambda;
     const struct kap_sym *as;
-    bool is_tag, read_later; /* the result; by an expression after it */
+    bool is_tag, is_read_later; /* the result; by an expression after it */
 };
 
 struct state {
@@ -41,7 +41,7 @@ struct state {
     struct plan plan;
     struct expression *exprs;
     const struct kap_sym **keep;
-    bool stateful;
+    bool is_stateful;
     struct kap_field_buf out;
     struct kap_tag_buf tags;
     struct kap_field *results; /* with the name under which later expressions read them; NULL: they do not */
@@ -79,12 +79,12 @@ static enum kap_status open_eval(struct kap_node *n, void *state, struct kap_err
             close_eval(n, state);
             return kap_wrap(err, "Failed to compile %zu expression", i);
         }
-        s->stateful |= kap_lambda_stateful(x->lambda);
+        s->is_stateful |= kap_lambda_stateful(x->lambda);
         x->as = kap_sym(c->as.v[i]);
         const struct kap_sym *const *refs = NULL;
         const size_t nrefs = kap_lambda_refs(x->lambda, &refs);
         for (size_t k = 0; k < i; k++)
-            s->exprs[k].read_later |= kap_syms_has(refs, nrefs, s->exprs[k].as);
+            s->exprs[k].is_read_later |= kap_syms_has(refs, nrefs, s->exprs[k].as);
         for (size_t t = 0; t < c->tags.n; t++)
             x->is_tag |= kap_str_eq(c->tags.v[t], c->as.v[i]);
     }
@@ -96,7 +96,7 @@ static enum kap_status open_eval(struct kap_node *n, void *state, struct kap_err
 static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *g)
 {
     const struct state *s = state;
-    if (!s->stateful)
+    if (!s->is_stateful)
         return;
     struct group *group = gs;
     group->lambdas = KAP_ARRAY(struct kap_lambda_state *, s->cfg->nlambdas);
@@ -114,7 +114,7 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
 }
 
 /* Later expressions read the name of result i: the point's own value where it has one, which takes the result's place. */
-static void pass_on(struct state *s, size_t i, const struct kap_point *p)
+static void expose_result(struct state *s, size_t i, const struct kap_point *p)
 {
     struct kap_field *made = &s->results[i];
     const struct kap_value *own = kap_point_field(p, s->exprs[i].as);
@@ -125,28 +125,28 @@ static void pass_on(struct state *s, size_t i, const struct kap_point *p)
 }
 
 /* `planned`: the names of the results are those of the point that the plan was made with. */
-static enum kap_status evaluate(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
-                                bool planned, struct kap_error *err)
+static enum kap_status evaluate_expressions(struct kap_node *n, struct state *s, struct group *gs,
+                                            const struct kap_point *p, bool planned, struct kap_error *err)
 {
     struct kap_lambda_env env = kap_lambda_env_point(p);
     env.clock = kap_node_services(n)->clock;
     env.scratch = kap_node_scratch(n);
-    env.made = s->results;
-    env.distinct = planned;
+    env.extra_fields = s->results;
+    env.has_distinct_names = planned;
     const size_t nlambdas = s->cfg->nlambdas;
     for (size_t i = 0; i < nlambdas; i++) {
-        env.nmade = i;
+        env.nextra_fields = i;
         const struct expression *x = &s->exprs[i];
         KAP_TRY(kap_lambda_eval(x->lambda, gs->lambdas ? gs->lambdas[i] : NULL, &env, &s->results[i].v, err));
-        if (!x->read_later || (planned && s->results[i].key))
+        if (!x->is_read_later || (planned && s->results[i].key))
             continue;
-        s->plan.usable = planned; /* it rests on the names of the results */
-        pass_on(s, i, p);
+        s->plan.is_usable = planned; /* it rests on the names of the results */
+        expose_result(s, i, p);
     }
     return KAP_OK;
 }
 
-static const struct kap_field *result(const struct state *s, const struct kap_sym *name)
+static const struct kap_field *find_result(const struct state *s, const struct kap_sym *name)
 {
     for (size_t i = s->cfg->nlambdas; i-- > 0;)
         if (s->exprs[i].as == name)
@@ -165,11 +165,11 @@ static bool is_read(const struct state *s, const struct kap_sym *name)
     return false;
 }
 
-static enum kap_status keep_list(struct state *s, const struct kap_point *p, struct kap_error *err)
+static enum kap_status build_kept_fields(struct state *s, const struct kap_point *p, struct kap_error *err)
 {
     s->out.n = 0;
     for (size_t i = 0; i < s->cfg->keep.n; i++) {
-        const struct kap_field *made = result(s, s->keep[i]);
+        const struct kap_field *made = find_result(s, s->keep[i]);
         const struct kap_value *v = made ? &made->v : kap_point_field(p, s->keep[i]);
         if (!v) {
             /* A tag that an expression reads may be kept as a field. */
@@ -184,23 +184,23 @@ static enum kap_status keep_list(struct state *s, const struct kap_point *p, str
     return KAP_OK;
 }
 
-static enum kap_status fields_out(struct state *s, const struct kap_point *p, struct kap_error *err)
+static enum kap_status build_fields(struct state *s, const struct kap_point *p, struct kap_error *err)
 {
-    if (s->cfg->keep_flag && s->cfg->keep.n)
-        return keep_list(s, p, err);
-    if (s->cfg->keep_flag)
+    if (s->cfg->has_keep && s->cfg->keep.n)
+        return build_kept_fields(s, p, err);
+    if (s->cfg->has_keep)
         kap_field_buf_copy(&s->out, p->fields, p->nfields);
     else
         s->out.n = 0;
     for (size_t i = 0; i < s->cfg->nlambdas; i++)
-        if (s->cfg->keep_flag || !s->exprs[i].is_tag)
+        if (s->cfg->has_keep || !s->exprs[i].is_tag)
             kap_field_buf_set(&s->out, s->exprs[i].as, s->results[i].v);
     return KAP_OK;
 }
 
 /* The tags that come out, a new set; NULL: those of the point. */
-static enum kap_status tags_out(struct state *s, const struct kap_point *p, const struct kap_tags **ret,
-                                struct kap_error *err)
+static enum kap_status build_tags(struct state *s, const struct kap_point *p, const struct kap_tags **ret,
+                                  struct kap_error *err)
 {
     *ret = NULL;
     if (!s->cfg->tags.n)
@@ -209,7 +209,7 @@ static enum kap_status tags_out(struct state *s, const struct kap_point *p, cons
     for (size_t i = 0; i < s->cfg->nlambdas; i++) {
         if (!s->exprs[i].is_tag)
             continue;
-        const struct kap_value *v = &result(s, s->exprs[i].as)->v;
+        const struct kap_value *v = &find_result(s, s->exprs[i].as)->v;
         if (v->type != KAP_STRING)
             return kap_fail(err, KAP_EINVAL, "result of a tag expression must be of type string, got %s",
                             kap_go_type(v->type));
@@ -230,22 +230,22 @@ static __attribute__((noinline)) bool is_read_field(const struct state *s, const
 {
     bool field = kap_point_field(p, name) != NULL;
     for (size_t i = 0; i < s->cfg->nlambdas && !field; i++)
-        field = s->exprs[i].read_later && s->exprs[i].as == name;
+        field = s->exprs[i].is_read_later && s->exprs[i].as == name;
     return field && is_read(s, name);
 }
 
 static bool has_read_tag(const struct state *s, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->tags->n; i++)
-        if (s->plan.names & name_bit(p->tags->v[i].key) && is_read_field(s, p, p->tags->v[i].key))
+        if (s->plan.name_bits & name_bit(p->tags->v[i].key) && is_read_field(s, p, p->tags->v[i].key))
             return true;
     return false;
 }
 
-static bool fits(const struct state *s, const struct kap_point *p)
+static bool fits_plan(const struct state *s, const struct kap_point *p)
 {
     const struct plan *plan = &s->plan;
-    if (!plan->usable || plan->nin != p->nfields)
+    if (!plan->is_usable || plan->nin != p->nfields)
         return false;
     const struct kap_field *const fields = p->fields;
     for (uint32_t i = 0, n = plan->nin; i < n; i++)
@@ -254,7 +254,7 @@ static bool fits(const struct state *s, const struct kap_point *p)
     return !has_read_tag(s, p);
 }
 
-static uint32_t place_of(const struct kap_field *v, size_t n, const struct kap_sym *key)
+static uint32_t find_field_index(const struct kap_field *v, size_t n, const struct kap_sym *key)
 {
     uint32_t i = 0;
     while (i < n && v[i].key != key)
@@ -267,8 +267,9 @@ static bool plan_sources(struct state *s, const struct kap_point *p)
 {
     KAP_GROW(s->plan.out, s->plan.cap_out, s->out.n);
     for (uint32_t i = 0; i < s->out.n; i++) {
-        const struct kap_field *made = result(s, s->out.v[i].key);
-        const uint32_t at = made ? (uint32_t)(made - s->results) : place_of(p->fields, p->nfields, s->out.v[i].key);
+        const struct kap_field *made = find_result(s, s->out.v[i].key);
+        const uint32_t at = made ? (uint32_t)(made - s->results)
+                                 : find_field_index(p->fields, p->nfields, s->out.v[i].key);
         if (!made && at == p->nfields)
             return false;
         s->plan.out[i] = (struct source){ made != NULL, at };
@@ -278,12 +279,12 @@ static bool plan_sources(struct state *s, const struct kap_point *p)
 
 static void plan_names(struct state *s, const struct kap_point *p)
 {
-    s->plan.names = 0;
+    s->plan.name_bits = 0;
     for (size_t i = 0; i < s->cfg->nlambdas; i++) {
         const struct kap_sym *const *refs = NULL;
         const size_t n = kap_lambda_refs(s->exprs[i].lambda, &refs);
         for (size_t k = 0; k < n; k++)
-            s->plan.names |= is_read_field(s, p, refs[k]) ? name_bit(refs[k]) : 0;
+            s->plan.name_bits |= is_read_field(s, p, refs[k]) ? name_bit(refs[k]) : 0;
     }
 }
 
@@ -296,39 +297,39 @@ static void make_plan(struct state *s, const struct kap_point *p)
         plan->in[i] = p->fields[i].key;
     plan->nin = p->nfields;
     plan_names(s, p);
-    plan->usable = !has_read_tag(s, p) && plan_sources(s, p);
+    plan->is_usable = !has_read_tag(s, p) && plan_sources(s, p);
 }
 
-static void planned_fields(struct state *s, const struct kap_point *p)
+static void copy_planned_fields(struct state *s, const struct kap_point *p)
 {
     const struct kap_field *const sources[] = { p->fields, s->results };
     const struct source *from = s->plan.out;
     for (struct kap_field *f = s->out.v, *const end = f + s->out.n; f < end; f++, from++)
-        kap_value_set(&f->v, &sources[from->result][from->at].v);
+        kap_value_set(&f->v, &sources[from->is_result][from->index].v);
 }
 
 /* The new point in *q; *made are its tags where they are new ones, owned. False: it is dropped. */
-static bool make(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p, struct kap_point *q,
-                 const struct kap_tags **made)
+static bool make_point(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
+                       struct kap_point *q, const struct kap_tags **new_tags)
 {
     struct kap_error err;
-    const bool planned = fits(s, p);
-    *made = NULL;
-    enum kap_status status = evaluate(n, s, gs, p, planned, &err);
+    const bool planned = fits_plan(s, p);
+    *new_tags = NULL;
+    enum kap_status status = evaluate_expressions(n, s, gs, p, planned, &err);
     if (status == KAP_OK && planned) {
-        planned_fields(s, p);
+        copy_planned_fields(s, p);
     } else if (status == KAP_OK) {
-        s->plan.usable = false; /* its output is about to be overwritten */
-        status = fields_out(s, p, &err);
+        s->plan.is_usable = false; /* its output is about to be overwritten */
+        status = build_fields(s, p, &err);
         if (status == KAP_OK)
             make_plan(s, p);
     }
     if (status == KAP_OK)
-        status = tags_out(s, p, made, &err);
+        status = build_tags(s, p, new_tags, &err);
     if (status == KAP_OK) {
         *q = kap_point_with(p, &s->out);
-        if (*made)
-            q->tags = *made;
+        if (*new_tags)
+            q->tags = *new_tags;
         return true;
     }
     if (!kap_node_graph(n)->quiet)
@@ -336,21 +337,21 @@ static bool make(struct kap_node *n, struct state *s, struct group *gs, const st
     return false;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct kap_point q;
-    const struct kap_tags *made;
-    if (!make(n, s, gs, p, &q, &made))
+    const struct kap_tags *new_tags;
+    if (!make_point(n, s, gs, p, &q, &new_tags))
         return;
-    if (!made) {
+    if (!new_tags) {
         kap_emit_point(n, &q);
         return;
     }
     q.group = kap_regroup(n, p->group, p->name, q.tags);
     kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
-    kap_tags_unref(made);
+    kap_tags_unref(new_tags);
 }
 
 /* --- several points at once --- */
@@ -362,7 +363,7 @@ struct columns {
     uint32_t n, nfields;
 };
 
-static void set_out(struct columns *c, uint32_t from)
+static void add_output_column(struct columns *c, uint32_t from)
 {
     uint32_t i = 0;
     while (i < c->n && c->all[c->from[i]].key != c->all[from].key)
@@ -371,8 +372,8 @@ static void set_out(struct columns *c, uint32_t from)
     c->n += i == c->n;
 }
 
-/* As fields_out(). False: a name is not there, or is that of a tag. */
-static bool choose_out(const struct state *s, struct columns *c)
+/* As build_fields(). False: a name is not there, or is that of a tag. */
+static bool choose_output_columns(const struct state *s, struct columns *c)
 {
     const uint32_t nlambdas = (uint32_t)s->cfg->nlambdas;
     for (size_t i = 0; i < s->cfg->keep.n; i++) {
@@ -381,12 +382,12 @@ static bool choose_out(const struct state *s, struct columns *c)
             from--;
         if (from == 0)
             return false;
-        set_out(c, from - 1);
+        add_output_column(c, from - 1);
     }
     if (s->cfg->keep.n)
         return true;
-    for (uint32_t i = s->cfg->keep_flag ? 0 : c->nfields; i < c->nfields + nlambdas; i++)
-        set_out(c, i);
+    for (uint32_t i = s->cfg->has_keep ? 0 : c->nfields; i < c->nfields + nlambdas; i++)
+        add_output_column(c, i);
     return true;
 }
 
@@ -404,17 +405,17 @@ static bool prepare_rows(const struct state *s, const struct kap_rows *r, struct
     seen.fields = c->all;
     for (size_t i = 0; i < s->cfg->nlambdas; i++) {
         const struct expression *x = &s->exprs[i];
-        if (!kap_lambda_rows_type(x->lambda, &seen, &form))
+        if (!kap_lambda_prepare_rows(x->lambda, &seen, &form))
             return false;
-        if (x->read_later && (kap_rows_find(r, x->as) >= 0 || kap_rows_has_tag(r, x->as)))
+        if (x->is_read_later && (kap_rows_find(r, x->as) >= 0 || kap_rows_has_tag(r, x->as)))
             return false; /* they read the point's own value */
         may_fail |= form.may_fail;
         c->all[seen.nfields++] = (struct kap_rows_field){ x->as, form.type, KAP_ROWS_LATER, NULL };
     }
-    return !(may_fail && s->stateful) && choose_out(s, c);
+    return !(may_fail && s->is_stateful) && choose_output_columns(s, c);
 }
 
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
     struct columns c;
@@ -425,9 +426,9 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     struct kap_rows seen = *r;
     seen.fields = c.all;
     for (size_t i = 0; i < s->cfg->nlambdas && seen.n; i++) {
-        for (uint32_t k = 0; s->stateful && k < seen.n; k++)
+        for (uint32_t k = 0; s->is_stateful && k < seen.n; k++)
             states[k] = ((const struct group *)gs[k])->lambdas[i];
-        seen.n = kap_lambda_rows_eval(s->exprs[i].lambda, &seen, s->stateful ? states : NULL, &env,
+        seen.n = kap_lambda_rows_eval(s->exprs[i].lambda, &seen, s->is_stateful ? states : NULL, &env,
                                       &c.all[seen.nfields].v);
         seen.nfields++;
     }
@@ -439,41 +440,42 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     return seen.n;
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
     nb.size_hint = 0;
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct kap_point q;
-    const struct kap_tags *made;
-    if (!make(n, state, gs, p, &q, &made))
+    const struct kap_tags *new_tags;
+    if (!make_point(n, state, gs, p, &q, &new_tags))
         return;
     kap_emit_batch_point(n, &q);
-    kap_tags_unref(made);
+    kap_tags_unref(new_tags);
 }
 
-static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
+                              void *ctx)
 {
     const struct config *cfg = node->config;
     for (size_t i = 0; i < cfg->nlambdas; i++)
         fn(ctx, cfg->lambdas[i]);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
     for (size_t i = 0; i < cfg->nlambdas; i++)
-        kap_columns_expr(c, cfg->lambdas[i]);
+        kap_columns_add_expr(c, cfg->lambdas[i]);
     for (size_t i = 0; i < cfg->keep.n; i++)
         kap_columns_add(c, kap_sym(cfg->keep.v[i]));
     struct kap_columns below = { 0 };
     kap_columns_below(node, &below);
     c->tags |= below.tags;
-    if (cfg->keep_flag && !cfg->keep.n) {
+    if (cfg->has_keep && !cfg->keep.n) {
         c->all |= below.all;
         for (size_t i = 0; i < below.n; i++)
             kap_columns_add(c, below.names[i]);
@@ -482,7 +484,7 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 }
 
 /* One length-prefixed blob for each expression. */
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *group = gs;
@@ -493,8 +495,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
         kap_snap_lambda(&w, group->lambdas[i]);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     const struct state *s = state;
     struct group *group = gs;
@@ -507,8 +509,8 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     return kap_snap_end(&r, err);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     c->lambdas = KAP_ARENA_ARRAY(arena, const struct kap_expr *, nargs ? nargs : 1);
@@ -524,11 +526,11 @@ static enum kap_status set_keep(void *config, struct kap_arena *arena, const str
                                 struct kap_error *err)
 {
     struct config *c = config;
-    c->keep_flag = true;
+    c->has_keep = true;
     return kap_args_strings(&c->keep, arena, args, nargs, "keep", err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->as.n != c->nlambdas)
@@ -563,7 +565,7 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
     for (size_t i = 0; s->cfg->tags.n && i < s->cfg->nlambdas; i++)
@@ -573,22 +575,22 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
 }
 
 static const struct kap_node_run run = {
-    .drops = "an expression failed",
+    .drop_reason = "an expression failed",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_eval,
     .close = close_eval,
     .group_open = group_open,
     .group_close = group_close,
-    .point = point,
-    .rows = rows,
-    .begin = begin,
-    .batch_point = batch_point,
-    .barrier = barrier,
-    .save = save,
-    .load = load,
-    .needs = needs,
-    .expressions = expressions,
+    .point = on_point,
+    .rows = on_rows,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .barrier = on_barrier,
+    .save = save_state,
+    .load = load_state,
+    .needed_columns = add_needed_columns,
+    .expressions = visit_expressions,
 };
 
 const struct kap_node_type kap_node_eval = {
@@ -600,8 +602,8 @@ const struct kap_node_type kap_node_eval = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
+    .args = parse_args,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

@@ -11,15 +11,20 @@
 
 #define SPAN_NS (2 * KAP_HOUR)
 #define PERIOD_NS KAP_MINUTE
-enum { SAMPLES = 128, FIELDS = 4 /* per node above */, POINTS = 2048 /* sampled in a period */, SERIES = 4096 };
-enum { FOLLOWED = 256 /* of these points, with the steps that led to them */ };
+enum {
+    SAMPLES_MAX = 128,
+    FIELDS_MAX = 4 /* per node above */,
+    POINTS_MAX = 2048 /* sampled in a period */,
+    SERIES_MAX = 4096
+};
+enum { CAUSES_MAX = 256 /* of these points, with the steps that led to them */ };
 enum { LEAST_SAMPLES = 8, ALERTING_FACTOR = 3 };
-enum { RING_POINTS = 1024 }; /* larger batches are not searched */
-#define APART_NS (SPAN_NS / SAMPLES)
+enum { RING_POINTS_MAX = 1024 }; /* larger batches are not searched */
+#define SAMPLE_GAP_NS (SPAN_NS / SAMPLES_MAX)
 
-static _Atomic size_t held; /* bytes, of all nodes */
+static _Atomic size_t total_bytes; /* bytes, of all nodes */
 
-static struct kap_eval_samples_series *find(const struct kap_eval_samples_rest *r, const struct kap_group *g)
+static struct kap_eval_samples_series *find_series(const struct kap_eval_samples_store *r, const struct kap_group *g)
 {
     struct kap_eval_samples_series *s;
     for (size_t at = 0; (s = kap_table_match(&r->series, g->index, &at));)
@@ -30,7 +35,7 @@ static struct kap_eval_samples_series *find(const struct kap_eval_samples_rest *
 
 /* --- life --- */
 
-static void add_name(struct kap_eval_samples_rest *r, const struct kap_sym *name)
+static void add_name(struct kap_eval_samples_store *r, const struct kap_sym *name)
 {
     size_t k = 0;
     while (k < r->nnames && r->columns[k].field != name)
@@ -40,16 +45,16 @@ static void add_name(struct kap_eval_samples_rest *r, const struct kap_sym *name
 }
 
 /* Adds the names that the condition reads, and those that its timers read. */
-static void add_names(struct kap_eval_samples_rest *r, const struct kap_lambda *l)
+static void add_names(struct kap_eval_samples_store *r, const struct kap_lambda *l)
 {
     const struct kap_sym *const *refs;
     const size_t n = l ? kap_lambda_refs(l, &refs) : 0;
     struct kap_columns timed = { 0 };
     for (size_t i = 0; i < n; i++) {
-        const struct kap_expr *condition = kap_measure_find_timed(r->alert, kap_sym_str(refs[i]));
+        const struct kap_expr *condition = kap_measure_find_timer_condition(r->alert, kap_sym_str(refs[i]));
         add_name(r, refs[i]);
         if (condition)
-            kap_columns_expr(&timed, condition);
+            kap_columns_add_expr(&timed, condition);
     }
     for (size_t i = 0; i < timed.n; i++)
         add_name(r, timed.names[i]);
@@ -57,62 +62,62 @@ static void add_names(struct kap_eval_samples_rest *r, const struct kap_lambda *
     r->ncolumns = r->nnames;
 }
 
-void kap_eval_samples_open(struct kap_eval_samples *j, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
+void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
                            struct kap_str task, const struct kap_graph_node *node)
 {
-    struct kap_eval_samples_rest *r = KAP_NEW(struct kap_eval_samples_rest);
+    struct kap_eval_samples_store *r = KAP_NEW(struct kap_eval_samples_store);
     r->task = kap_strndup(task.p, task.n);
     r->node = kap_strdup(node->name);
     r->alert = node;
     r->levels = levels;
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
         add_names(r, levels[l]);
-    j->rest = r;
-    j->from_ns = r->nnames ? INT64_MIN : INT64_MAX;
+    samples->store = r;
+    samples->from_ns = r->nnames ? INT64_MIN : INT64_MAX;
 }
 
-static size_t bytes_of(size_t cap, size_t width)
+static size_t compute_bytes(size_t cap, size_t width)
 {
     return cap * sizeof(struct kap_eval_sample) + (cap + 1) * width * sizeof(float);
 }
 
 void kap_eval_samples_series_free(struct kap_eval_samples_series *s)
 {
-    held -= sizeof *s + bytes_of(s->cap, s->width);
+    total_bytes -= sizeof *s + compute_bytes(s->cap, s->width);
     kap_tags_unref(s->tags);
     kap_small_free(s->ring);
     kap_small_free(s->rows);
     kap_small_free(s);
 }
 
-void kap_eval_samples_close(struct kap_eval_samples *j)
+void kap_eval_samples_close(struct kap_eval_samples *samples)
 {
-    if (!j->rest)
+    if (!samples->store)
         return;
-    if (j->rest->first && *j->rest->task)
-        kap_eval_samples_keep(j->rest);
-    kap_free(j->rest->task);
-    kap_free(j->rest->node);
-    for (struct kap_eval_samples_series *s = j->rest->first, *next; s; s = next) {
+    if (samples->store->first && *samples->store->task)
+        kap_eval_samples_retain(samples->store);
+    kap_free(samples->store->task);
+    kap_free(samples->store->node);
+    for (struct kap_eval_samples_series *s = samples->store->first, *next; s; s = next) {
         next = s->next;
         kap_eval_samples_series_free(s);
     }
-    kap_table_done(&j->rest->series);
-    for (size_t i = 0; i < j->rest->nabove; i++)
-        kap_columns_done(&j->rest->above[i].reads);
-    kap_free(j->rest);
-    *j = (struct kap_eval_samples){ .from_ns = INT64_MAX };
+    kap_table_done(&samples->store->series);
+    for (size_t i = 0; i < samples->store->nabove; i++)
+        kap_columns_done(&samples->store->above[i].reads);
+    kap_free(samples->store);
+    *samples = (struct kap_eval_samples){ .from_ns = INT64_MAX };
 }
 
-bool kap_eval_samples_knows(const struct kap_eval_samples *j, const struct kap_group *g)
+bool kap_eval_samples_has_series(const struct kap_eval_samples *samples, const struct kap_group *g)
 {
-    return find(j->rest, g) != NULL;
+    return find_series(samples->store, g) != NULL;
 }
 
-void kap_eval_samples_forget(struct kap_eval_samples *j, const struct kap_group *g)
+void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g)
 {
-    struct kap_eval_samples_rest *r = j->rest;
-    struct kap_eval_samples_series *s = r ? find(r, g) : NULL;
+    struct kap_eval_samples_store *r = samples->store;
+    struct kap_eval_samples_series *s = r ? find_series(r, g) : NULL;
     if (!s)
         return;
     kap_table_remove(&r->series, g->index, s);
@@ -123,13 +128,13 @@ void kap_eval_samples_forget(struct kap_eval_samples *j, const struct kap_group 
 
 /* --- rows --- */
 
-static double number_of(const struct kap_value *v)
+static double to_number(const struct kap_value *v)
 {
     return !v ? NAN : v->type == KAP_FLOAT ? v->f : v->type == KAP_INT ? (double)v->i : NAN;
 }
 
-static void put(struct kap_eval_samples_rest *r, float *row, const struct kap_graph_node *node,
-                const struct kap_sym *field, enum kap_explanation_kind kind, double v)
+static void put_value(struct kap_eval_samples_store *r, float *row, const struct kap_graph_node *node,
+                      const struct kap_sym *field, enum kap_explanation_kind kind, double v)
 {
     size_t i = r->nnames;
     while (i < r->ncolumns &&
@@ -143,7 +148,8 @@ static void put(struct kap_eval_samples_rest *r, float *row, const struct kap_gr
 }
 
 /* NULL: there are too many. */
-static struct kap_eval_samples_above *above(struct kap_eval_samples_rest *r, const struct kap_graph_node *node)
+static struct kap_eval_samples_above *get_node_above(struct kap_eval_samples_store *r,
+                                                     const struct kap_graph_node *node)
 {
     for (size_t i = 0; i < r->nabove; i++)
         if (r->above[i].node == node)
@@ -162,21 +168,21 @@ static struct kap_eval_samples_above *above(struct kap_eval_samples_rest *r, con
     return a;
 }
 
-static void put_fields(struct kap_eval_samples_rest *r, float *row, const struct kap_eval_samples_above *a,
+static void put_fields(struct kap_eval_samples_store *r, float *row, const struct kap_eval_samples_above *a,
                        const struct kap_point *p)
 {
-    const size_t n = KAP_MIN(a->reads.all ? p->nfields : a->reads.n, (size_t)FIELDS);
+    const size_t n = KAP_MIN(a->reads.all ? p->nfields : a->reads.n, (size_t)FIELDS_MAX);
     for (size_t i = 0; i < n; i++) {
         const struct kap_sym *field = a->reads.all ? p->fields[i].key : a->reads.names[i];
-        put(r, row, a->node, field, KAP_EXPLANATION_FIELD, number_of(kap_point_field(p, field)));
+        put_value(r, row, a->node, field, KAP_EXPLANATION_FIELD, to_number(kap_point_field(p, field)));
     }
 }
 
 /* Stores the lowest and the highest value of each field of a batch. */
-static void put_ranges(struct kap_eval_samples_rest *r, float *row, const struct kap_eval_samples_above *a,
+static void put_ranges(struct kap_eval_samples_store *r, float *row, const struct kap_eval_samples_above *a,
                        const struct kap_ring *ring)
 {
-    for (size_t i = 0; !a->reads.all && i < KAP_MIN(a->reads.n, (size_t)FIELDS); i++) {
+    for (size_t i = 0; !a->reads.all && i < KAP_MIN(a->reads.n, (size_t)FIELDS_MAX); i++) {
         const struct kap_sym *field = a->reads.names[i];
         const enum kap_type type = kap_ring_field_type(ring, field);
         struct kap_ring_span span = { 0 };
@@ -188,26 +194,26 @@ static void put_ranges(struct kap_eval_samples_rest *r, float *row, const struct
                 high = v > high ? v : high;
             }
         if (low <= high) {
-            put(r, row, a->node, field, KAP_EXPLANATION_LOWEST, low);
-            put(r, row, a->node, field, KAP_EXPLANATION_HIGHEST, high);
+            put_value(r, row, a->node, field, KAP_EXPLANATION_LOWEST, low);
+            put_value(r, row, a->node, field, KAP_EXPLANATION_HIGHEST, high);
         }
     }
 }
 
 /* Stores the outputs of the nodes above. A batch is evaluated by one of its points. */
-static void put_steps(struct kap_eval_samples_rest *r, float *row, const struct kap_point *judged,
-                      const struct kap_message_cause *steps)
+static void put_causes(struct kap_eval_samples_store *r, float *row, const struct kap_point *evaluated,
+                       const struct kap_message_cause *cause)
 {
-    for (const struct kap_message_cause *s = steps; s; s = s->before) {
-        struct kap_eval_samples_above *a = s->from && s->from->nparents ? above(r, s->from) : NULL;
+    for (const struct kap_message_cause *s = cause; s; s = s->previous) {
+        struct kap_eval_samples_above *a = s->from && s->from->nparents ? get_node_above(r, s->from) : NULL;
         if (!a)
             continue;
-        a->passes_it = a->passes_it || s == steps || (s->point && s->point->fields == judged->fields);
-        if (s->ring && s->ring->n <= RING_POINTS)
+        a->has_alert_fields = a->has_alert_fields || s == cause || (s->point && s->point->fields == evaluated->fields);
+        if (s->ring && s->ring->n <= RING_POINTS_MAX)
             put_ranges(r, row, a, s->ring);
         if (s->batch && s->batch->size_hint)
-            put(r, row, a->node, NULL, KAP_EXPLANATION_FIELD, s->batch->size_hint);
-        else if (s->point && !a->passes_it)
+            put_value(r, row, a->node, NULL, KAP_EXPLANATION_FIELD, s->batch->size_hint);
+        else if (s->point && !a->has_alert_fields)
             put_fields(r, row, a, s->point);
     }
 }
@@ -222,7 +228,7 @@ void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size
         rows[i] = NAN;
     for (size_t i = 0; s->rows && i <= s->cap; i++)
         memcpy(rows + i * width, s->rows + i * s->width, s->width * sizeof *rows);
-    held += bytes_of(cap, width) - bytes_of(s->cap, s->width);
+    total_bytes += compute_bytes(cap, width) - compute_bytes(s->cap, s->width);
     if (s->n)
         memcpy(ring, s->ring, s->n * sizeof *ring);
     kap_small_free(s->rows);
@@ -237,7 +243,7 @@ void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size
 static bool may_grow(const struct kap_eval_samples_series *s)
 {
     const size_t most_bytes = (size_t)KAP_EVAL_SAMPLES_BYTES * (s->level == KAP_LEVEL_OK ? 1 : ALERTING_FACTOR);
-    return s->cap < LEAST_SAMPLES || (s->cap < SAMPLES && held <= most_bytes);
+    return s->cap < LEAST_SAMPLES || (s->cap < SAMPLES_MAX && total_bytes <= most_bytes);
 }
 
 /* Adds a sample with the values of the latest row. */
@@ -256,34 +262,34 @@ static void add_sample(struct kap_eval_samples_series *s)
     memcpy(s->rows + (at + 1) * s->width, s->rows, s->width * sizeof *s->rows);
 }
 
-bool kap_eval_samples_follows(const struct kap_eval_samples *j)
+bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples)
 {
-    return j->from_ns == INT64_MIN && j->rest->points < FOLLOWED;
+    return samples->from_ns == INT64_MIN && samples->store->points < CAUSES_MAX;
 }
 
 /* Limits the sampled points: after POINTS of them there are none until the minute has passed. */
-static void count_point(struct kap_eval_samples *j, int64_t time_ns)
+static void count_point(struct kap_eval_samples *samples, int64_t time_ns)
 {
-    struct kap_eval_samples_rest *r = j->rest;
-    if (time_ns - r->period_ns >= PERIOD_NS || time_ns < r->period_ns) {
-        r->period_ns = time_ns;
+    struct kap_eval_samples_store *r = samples->store;
+    if (time_ns - r->period_start_ns >= PERIOD_NS || time_ns < r->period_start_ns) {
+        r->period_start_ns = time_ns;
         r->points = 0;
     }
-    j->from_ns = ++r->points < POINTS ? INT64_MIN : r->period_ns + PERIOD_NS;
+    samples->from_ns = ++r->points < POINTS_MAX ? INT64_MIN : r->period_start_ns + PERIOD_NS;
 }
 
 /* NULL: there are too many. */
-static struct kap_eval_samples_series *series_of(struct kap_eval_samples_rest *r, const struct kap_point *p,
-                                                 struct kap_str id)
+static struct kap_eval_samples_series *get_series(struct kap_eval_samples_store *r, const struct kap_point *p,
+                                                  struct kap_str id)
 {
     const struct kap_group *g = p->group;
-    struct kap_eval_samples_series *s = find(r, g);
-    if (!s && held > KAP_EVAL_SAMPLES_BYTES)
-        kap_eval_samples_drop_kept();
-    if (s || held > KAP_EVAL_SAMPLES_BYTES || r->series.n >= SERIES)
+    struct kap_eval_samples_series *s = find_series(r, g);
+    if (!s && total_bytes > KAP_EVAL_SAMPLES_BYTES)
+        kap_eval_samples_drop_retained();
+    if (s || total_bytes > KAP_EVAL_SAMPLES_BYTES || r->series.n >= SERIES_MAX)
         return s;
     s = kap_small_calloc(sizeof *s + id.n + 1);
-    held += sizeof *s;
+    total_bytes += sizeof *s;
     memcpy(s->id, id.p, id.n);
     s->group = g;
     s->tags = kap_tags_ref(p->tags);
@@ -297,30 +303,30 @@ static struct kap_eval_samples_series *series_of(struct kap_eval_samples_rest *r
     return s;
 }
 
-void kap_eval_samples_note(struct kap_eval_samples *j, const struct kap_point *p, struct kap_str id,
-                           enum kap_level level, const struct kap_message_cause *steps)
+void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct kap_point *p, struct kap_str id,
+                                enum kap_level level, const struct kap_message_cause *cause)
 {
-    struct kap_eval_samples_rest *r = j->rest;
+    struct kap_eval_samples_store *r = samples->store;
     float row[KAP_EVAL_SAMPLES_COLUMNS];
-    count_point(j, p->time_ns);
-    struct kap_eval_samples_series *s = series_of(r, p, id);
+    count_point(samples, p->time_ns);
+    struct kap_eval_samples_series *s = get_series(r, p, id);
     if (!s)
         return;
     for (size_t i = 0; i < KAP_EVAL_SAMPLES_COLUMNS; i++)
         row[i] = NAN;
     for (size_t i = 0; i < r->nnames; i++) {
         const struct kap_value *v = kap_point_field(p, r->columns[i].field);
-        s->last[i] = number_of(v);
+        s->last[i] = to_number(v);
         row[i] = (float)s->last[i];
         r->types[i] = v && !isnan(s->last[i]) ? v->type : r->types[i];
     }
-    put_steps(r, row, p, steps);
+    put_causes(r, row, p, cause);
     if (s->width < r->ncolumns)
         kap_eval_samples_resize(s, s->cap, r->ncolumns);
     memcpy(s->rows, row, s->width * sizeof *row);
     s->last_ns = p->time_ns;
     s->level = level;
     const struct kap_eval_sample *latest = s->n ? kap_eval_sample(s, s->n - 1) : NULL;
-    if (!latest || latest->level != (uint8_t)level || p->time_ns - latest->time_ns >= APART_NS)
+    if (!latest || latest->level != (uint8_t)level || p->time_ns - latest->time_ns >= SAMPLE_GAP_NS)
         add_sample(s);
 }

@@ -14,30 +14,30 @@ enum { KAP_EVAL_SAMPLES_BYTES = 32 << 20, KAP_EVAL_SAMPLES_LEVELS = KAP_LEVEL_CR
 
 struct kap_eval_samples {
     int64_t from_ns; /* points before this time are not sampled; INT64_MAX: none are */
-    struct kap_eval_samples_rest *rest;
+    struct kap_eval_samples_store *store;
 };
 
 /* `levels`: the conditions of the levels; NULL: no condition. The node continues with the samples that it had when it was
  * closed minutes ago, as when its task is defined anew; not if `task` is "". */
-void kap_eval_samples_open(struct kap_eval_samples *j, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
+void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
                            struct kap_str task, const struct kap_graph_node *node);
-void kap_eval_samples_close(struct kap_eval_samples *j);
-static inline bool kap_eval_samples_wants(const struct kap_eval_samples *j, const struct kap_point *p)
+void kap_eval_samples_close(struct kap_eval_samples *samples);
+static inline bool kap_eval_samples_is_due(const struct kap_eval_samples *samples, const struct kap_point *p)
 {
-    return p->time_ns >= j->from_ns;
+    return p->time_ns >= samples->from_ns;
 }
 /* Whether the steps of the next points are needed. This is so only for the first points of each minute, as the nodes
  * then process points one by one. */
-bool kap_eval_samples_follows(const struct kap_eval_samples *j);
-/* Whether the event ID of the series is stored. Otherwise kap_eval_samples_note() needs it. */
-bool kap_eval_samples_knows(const struct kap_eval_samples *j, const struct kap_group *g);
+bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples);
+/* Whether the event ID of the series is stored. Otherwise kap_eval_samples_add_point() needs it. */
+bool kap_eval_samples_has_series(const struct kap_eval_samples *samples, const struct kap_group *g);
 /* Adds a point. `steps`: the outputs of the nodes above that led to the point; NULL: unknown. */
-void kap_eval_samples_note(struct kap_eval_samples *j, const struct kap_point *p, struct kap_str id,
-                           enum kap_level level, const struct kap_message_cause *steps);
-void kap_eval_samples_forget(struct kap_eval_samples *j, const struct kap_group *g);
+void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct kap_point *p, struct kap_str id,
+                                enum kap_level level, const struct kap_message_cause *cause);
+void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g);
 
 /* Appends the members of "why" in the response of GET /explain. False: there are no samples of that series. */
-bool kap_eval_samples_explain(const struct kap_eval_samples *j, const struct kap_explanation *q,
+bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const struct kap_explanation *q,
                               struct kap_explanation_values *values, struct kap_json *out);
 
 #endif

@@ -16,7 +16,7 @@
 enum { EVENTS_SHOWN = 200 };
 
 struct moment { /* of a series: its values at a time */
-    const struct kap_eval_samples_rest *r;
+    const struct kap_eval_samples_store *r;
     const struct kap_eval_samples_series *s;
     int64_t time_ns;
     const float *row;
@@ -27,13 +27,13 @@ struct moment { /* of a series: its values at a time */
     struct kap_arena *arena;
 };
 
-static struct kap_value value_of(const struct kap_eval_samples_rest *r, size_t i, double v)
+static struct kap_value restore_type(const struct kap_eval_samples_store *r, size_t i, double v)
 {
     return r->types[i] == KAP_INT ? kap_value_i((int64_t)v) : kap_value_f(v);
 }
 
 /* Rounds to the precision of a float: 96.1 instead of 96.0999985. */
-static double as_written(float v)
+static double round_float(float v)
 {
     char text[32];
     if (!isfinite(v))
@@ -52,9 +52,9 @@ static void load_sample(struct moment *m, size_t sample)
     m->level = is_last ? s->level : (enum kap_level)kap_eval_sample(s, sample)->level;
     m->row = is_last ? s->rows : kap_eval_samples_row(s, sample);
     for (size_t i = 0; i < m->r->nnames; i++) {
-        const double v = is_last ? s->last[i] : as_written(m->row[i]);
+        const double v = is_last ? s->last[i] : round_float(m->row[i]);
         if (!isnan(v))
-            m->fields[m->nfields++] = (struct kap_field){ m->r->columns[i].field, value_of(m->r, i, v) };
+            m->fields[m->nfields++] = (struct kap_field){ m->r->columns[i].field, restore_type(m->r, i, v) };
     }
     m->point = (struct kap_lambda_env){
         .fields = m->fields, .nfields = m->nfields, .tags = s->tags, .time_ns = m->time_ns, .scratch = m->arena
@@ -78,7 +78,7 @@ static const struct kap_sym *find_field(const struct moment *m, const struct kap
 {
     struct kap_columns read = { 0 };
     size_t i = 0;
-    kap_columns_expr(&read, e);
+    kap_columns_add_expr(&read, e);
     while (i < m->nfields && !kap_columns_has(&read, m->fields[i].key))
         i++;
     kap_columns_done(&read);
@@ -111,7 +111,7 @@ static enum kap_level choose_level(const struct moment *m, const struct kap_meas
 
 /* --- writing --- */
 
-static void expression(struct kap_json *j, const char *key, const struct kap_expr *e)
+static void write_expression(struct kap_json *j, const char *key, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_expr_format(&b, e);
@@ -169,18 +169,18 @@ static void write_condition(const struct moment *m, enum kap_level level, struct
     struct kap_value v;
     kap_json_object(j);
     kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
-    expression(j, "text", kap_lambda_expr(l));
+    write_expression(j, "text", kap_lambda_expr(l));
     if (kap_measure_evaluate(&m->point, kap_lambda_expr(l), &v) && v.type == KAP_BOOL)
         kap_json_member_bool(j, "holds", v.b);
     write_operands(m, l, j);
     if (n->e) {
         kap_json_key(j, "nearest");
         kap_json_object(j);
-        expression(j, "text", n->e);
+        write_expression(j, "text", n->e);
         kap_json_member_f64(j, "value", n->value);
         write_op(j, n->op);
         kap_json_member_f64(j, "limit", n->limit);
-        kap_json_member_f64(j, "short", n->missing);
+        kap_json_member_f64(j, "short", n->distance);
         kap_json_object_end(j);
     }
     kap_json_object_end(j);
@@ -210,7 +210,7 @@ static void write_column(const struct kap_eval_samples_series *s, size_t column,
     kap_json_array(j);
     for (size_t i = 0; i < s->n + more; i++) {
         const float *row = i < s->n ? kap_eval_samples_row(s, i) : s->rows;
-        const double v = column < s->width ? as_written(row[column]) : NAN;
+        const double v = column < s->width ? round_float(row[column]) : NAN;
         if (isnan(v))
             kap_json_null(j);
         else
@@ -220,7 +220,7 @@ static void write_column(const struct kap_eval_samples_series *s, size_t column,
 }
 
 /* Finds the input to show: the first field of a batch, else one of the farthest node above. */
-static const struct kap_eval_samples_column *find_input(const struct kap_eval_samples_rest *r)
+static const struct kap_eval_samples_column *find_input(const struct kap_eval_samples_store *r)
 {
     const struct kap_eval_samples_column *found = NULL;
     for (size_t a = 0; a < r->nabove; a++)
@@ -268,7 +268,7 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
     const struct kap_sym *read = shown->condition ? find_field(m, shown->condition) : NULL;
     const struct kap_expr field = { .kind = KAP_EXPR_REFERENCE,
                                     .name = kap_sym_str(read ? read : m->r->columns[0].field) };
-    const struct kap_comparison curve = { .left = shown->comparison.e ? shown->comparison.left : &field };
+    const struct kap_comparison curve = { .measured = shown->comparison.e ? shown->comparison.measured : &field };
     struct moment sample = { .r = m->r, .s = m->s, .arena = m->arena };
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_comparison_write_name(&curve, &name);
@@ -278,7 +278,7 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
     for (size_t i = 0; i < n; i++) {
         double v;
         load_sample(&sample, i);
-        if (kap_measure_evaluate_number(&sample.point, curve.left, &v))
+        if (kap_measure_evaluate_number(&sample.point, curve.measured, &v))
             kap_json_f64(j, v);
         else
             kap_json_null(j);
@@ -336,7 +336,7 @@ static void write_limits(const struct kap_measure *measures, const struct kap_me
     kap_json_array_end(j);
 }
 
-static void write_events(const struct kap_eval_samples_rest *r, struct kap_json *j)
+static void write_events(const struct kap_eval_samples_store *r, struct kap_json *j)
 {
     size_t n = 0;
     kap_json_key(j, "events");
@@ -349,8 +349,8 @@ static void write_events(const struct kap_eval_samples_rest *r, struct kap_json 
 /* --- choosing --- */
 
 /* How far a series is from the next level. Series that are not OK come first. */
-static double distance(const struct kap_eval_samples_rest *r, const struct kap_eval_samples_series *s,
-                       struct kap_arena *arena)
+static double compute_distance(const struct kap_eval_samples_store *r, const struct kap_eval_samples_series *s,
+                               struct kap_arena *arena)
 {
     struct moment m = { .r = r, .s = s, .arena = arena };
     if (s->level != KAP_LEVEL_OK)
@@ -358,24 +358,24 @@ static double distance(const struct kap_eval_samples_rest *r, const struct kap_e
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && find_moment(&m, INT64_MAX); l++) {
         const struct kap_comparison n = measure_level(&m, l).comparison;
         if (n.e)
-            return n.missing;
+            return n.distance;
     }
     return INFINITY;
 }
 
-static const struct kap_eval_samples_series *choose(const struct kap_eval_samples_rest *r, struct kap_str event,
-                                                    struct kap_arena *arena)
+static const struct kap_eval_samples_series *choose_series(const struct kap_eval_samples_store *r, struct kap_str event,
+                                                           struct kap_arena *arena)
 {
-    enum { LOOKED_AT = 500 }; /* the task is blocked meanwhile */
+    enum { SEARCHED_MAX = 500 }; /* the task is blocked meanwhile */
     const struct kap_eval_samples_series *best = NULL;
     double least = INFINITY;
     size_t n = 0;
     for (const struct kap_eval_samples_series *s = r->first; s; s = s->next) {
         if (event.n && kap_str_is(event, s->id))
             return s;
-        if (event.n || n++ >= LOOKED_AT)
+        if (event.n || n++ >= SEARCHED_MAX)
             continue;
-        const double d = distance(r, s, arena);
+        const double d = compute_distance(r, s, arena);
         if (!best || d < least) {
             best = s;
             least = d;
@@ -393,24 +393,24 @@ static void add_value(struct kap_explanation_values *values, const struct kap_ev
 /* Adds the outputs of the nodes above at that time. */
 static void add_values(const struct moment *m, struct kap_explanation_values *values)
 {
-    const struct kap_eval_samples_rest *r = m->r;
+    const struct kap_eval_samples_store *r = m->r;
     for (size_t a = 0; a < r->nabove; a++)
-        for (size_t i = 0; i < m->nfields && r->above[a].passes_it; i++) {
+        for (size_t i = 0; i < m->nfields && r->above[a].has_alert_fields; i++) {
             const struct kap_value *v = &m->fields[i].v;
             const struct kap_eval_samples_column c = { r->above[a].node, m->fields[i].key, KAP_EXPLANATION_FIELD };
             add_value(values, &c, v->type == KAP_INT ? (double)v->i : v->f);
         }
     for (size_t c = r->nnames; c < m->s->width; c++)
-        add_value(values, &r->columns[c], as_written(m->row[c]));
+        add_value(values, &r->columns[c], round_float(m->row[c]));
 }
 
-bool kap_eval_samples_explain(const struct kap_eval_samples *j, const struct kap_explanation *q,
+bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const struct kap_explanation *q,
                               struct kap_explanation_values *values, struct kap_json *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_measure measures[KAP_EVAL_SAMPLES_LEVELS] = { 0 };
-    const struct kap_eval_samples_rest *r = j->rest;
-    struct moment m = { .r = r, .arena = arena, .s = r ? choose(r, q->event, arena) : NULL };
+    const struct kap_eval_samples_store *r = samples->store;
+    struct moment m = { .r = r, .arena = arena, .s = r ? choose_series(r, q->event, arena) : NULL };
     if (!m.s)
         return false;
     kap_json_member_str(out, "event", kap_str(m.s->id));

@@ -28,7 +28,7 @@ struct kap_eval_samples_series {
 struct kap_eval_samples_above { /* a node above the alert */
     const struct kap_graph_node *node;
     struct kap_columns reads; /* the fields of its output that are read below it */
-    bool passes_it;           /* its output has the same fields as the points that the alert evaluates */
+    bool has_alert_fields;    /* its output has the same fields as the points that the alert evaluates */
 };
 
 struct kap_eval_samples_column {       /* of the rows */
@@ -37,7 +37,7 @@ struct kap_eval_samples_column {       /* of the rows */
     enum kap_explanation_kind kind;
 };
 
-struct kap_eval_samples_rest {
+struct kap_eval_samples_store {
     const struct kap_graph_node *alert;
     struct kap_lambda *const *levels;
     struct kap_eval_samples_column
@@ -48,32 +48,32 @@ struct kap_eval_samples_rest {
     size_t nabove;
     struct kap_table series; /* by their group */
     struct kap_eval_samples_series *first, *last;
-    int64_t period_ns; /* when it began */
-    size_t points;     /* sampled since then */
-    char *task, *node; /* whose samples they are; NULL: they are not kept */
+    int64_t period_start_ns; /* when it began */
+    size_t points;           /* sampled since then */
+    char *task, *node;       /* whose samples they are; NULL: they are not kept */
 };
 
 void kap_eval_samples_series_free(struct kap_eval_samples_series *s);
 void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size_t width);
 
 /* eval_samples_retained.c: takes the series of a node that is closed. */
-void kap_eval_samples_keep(struct kap_eval_samples_rest *r);
-void kap_eval_samples_drop_kept(void); /* there is no memory left for them; cheap if there are none */
+void kap_eval_samples_retain(struct kap_eval_samples_store *r);
+void kap_eval_samples_drop_retained(void); /* there is no memory left for them; cheap if there are none */
 /* Gives a new series the samples that a node of the same task had of its event ID. */
-void kap_eval_samples_continue(const struct kap_eval_samples_rest *r, struct kap_eval_samples_series *s);
+void kap_eval_samples_continue(const struct kap_eval_samples_store *r, struct kap_eval_samples_series *s);
 
-static inline size_t kap_eval_samples_place(const struct kap_eval_samples_series *s, size_t i)
+static inline size_t kap_eval_samples_ring_index(const struct kap_eval_samples_series *s, size_t i)
 {
     return (s->first + i) % s->cap;
 }
 /* The i-th sample, the oldest first, and its row. */
 static inline const struct kap_eval_sample *kap_eval_sample(const struct kap_eval_samples_series *s, size_t i)
 {
-    return &s->ring[kap_eval_samples_place(s, i)];
+    return &s->ring[kap_eval_samples_ring_index(s, i)];
 }
 static inline const float *kap_eval_samples_row(const struct kap_eval_samples_series *s, size_t i)
 {
-    return s->rows + (kap_eval_samples_place(s, i) + 1) * s->width;
+    return s->rows + (kap_eval_samples_ring_index(s, i) + 1) * s->width;
 }
 
 #endif

@@ -7,10 +7,10 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-#define KEPT_NS (5 * KAP_MINUTE)
-enum { KEPT_NODES = 64 };
+#define RETAIN_NS (5 * KAP_MINUTE)
+enum { RETAINED_NODES_MAX = 64 };
 
-struct kept {
+struct retained_node {
     char *task, *node;
     const struct kap_sym *names[KAP_EVAL_SAMPLES_NAMES]; /* the fields in the rows */
     size_t nnames;
@@ -19,38 +19,38 @@ struct kept {
 };
 
 static kap_mutex lock = KAP_MUTEX("nodes/judged_kept");
-static struct kept kept[KEPT_NODES]; /* the oldest first */
-static _Atomic size_t nkept;
+static struct retained_node retained[RETAINED_NODES_MAX]; /* the oldest first */
+static _Atomic size_t nretained;
 
-static void drop(size_t i)
+static void remove_entry(size_t i)
 {
     void *s;
-    for (size_t at = 0; kap_map_next(kept[i].series, &at, NULL, &s);)
+    for (size_t at = 0; kap_map_next(retained[i].series, &at, NULL, &s);)
         kap_eval_samples_series_free(s);
-    kap_map_free(kept[i].series);
-    kap_free(kept[i].task);
-    kap_free(kept[i].node);
-    nkept--;
-    memmove(&kept[i], &kept[i + 1], (nkept - i) * sizeof *kept);
+    kap_map_free(retained[i].series);
+    kap_free(retained[i].task);
+    kap_free(retained[i].node);
+    nretained--;
+    memmove(&retained[i], &retained[i + 1], (nretained - i) * sizeof *retained);
 }
 
-void kap_eval_samples_drop_kept(void)
+void kap_eval_samples_drop_retained(void)
 {
-    if (nkept == 0)
+    if (nretained == 0)
         return;
     kap_lock(&lock);
-    while (nkept)
-        drop(nkept - 1);
+    while (nretained)
+        remove_entry(nretained - 1);
     kap_unlock(&lock);
 }
 
-void kap_eval_samples_keep(struct kap_eval_samples_rest *r)
+void kap_eval_samples_retain(struct kap_eval_samples_store *r)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    struct kept k = { .nnames = r->nnames, .closed_ns = now_ns };
+    struct retained_node k = { .nnames = r->nnames, .closed_ns = now_ns };
     kap_lock(&lock);
-    while (nkept && (nkept == KEPT_NODES || now_ns - kept[0].closed_ns > KEPT_NS))
-        drop(0);
+    while (nretained && (nretained == RETAINED_NODES_MAX || now_ns - retained[0].closed_ns > RETAIN_NS))
+        remove_entry(0);
     k.task = KAP_STEAL(r->task);
     k.node = KAP_STEAL(r->node);
     k.series = kap_map_new();
@@ -62,12 +62,12 @@ void kap_eval_samples_keep(struct kap_eval_samples_rest *r)
         if (same)
             kap_eval_samples_series_free(same);
     }
-    kept[nkept++] = k;
+    retained[nretained++] = k;
     kap_unlock(&lock);
 }
 
 /* The column of each of the new node's fields; false: that of its curve is missing. */
-static bool find_columns(const struct kept *k, const struct kap_eval_samples_rest *r,
+static bool find_columns(const struct retained_node *k, const struct kap_eval_samples_store *r,
                          size_t ret[KAP_EVAL_SAMPLES_NAMES])
 {
     for (size_t i = 0; i < r->nnames; i++) {
@@ -79,28 +79,29 @@ static bool find_columns(const struct kept *k, const struct kap_eval_samples_res
 }
 
 /* That of the node with the same name, else of another one of the task: a node may have been inserted above it. */
-static struct kap_eval_samples_series *take(const struct kap_eval_samples_rest *r, const char *id,
-                                            size_t columns[KAP_EVAL_SAMPLES_NAMES])
+static struct kap_eval_samples_series *take_series(const struct kap_eval_samples_store *r, const char *id,
+                                                   size_t columns[KAP_EVAL_SAMPLES_NAMES])
 {
-    size_t found = nkept;
-    for (size_t i = 0; i < nkept; i++)
-        if (strcmp(kept[i].task, r->task) == 0 && find_columns(&kept[i], r, columns) &&
-            kap_map_get(kept[i].series, kap_str(id)) && (found == nkept || strcmp(kept[i].node, r->node) == 0))
+    size_t found = nretained;
+    for (size_t i = 0; i < nretained; i++)
+        if (strcmp(retained[i].task, r->task) == 0 && find_columns(&retained[i], r, columns) &&
+            kap_map_get(retained[i].series, kap_str(id)) &&
+            (found == nretained || strcmp(retained[i].node, r->node) == 0))
             found = i;
-    if (found == nkept)
+    if (found == nretained)
         return NULL;
-    (void)find_columns(&kept[found], r, columns);
-    struct kap_eval_samples_series *s = kap_map_del(kept[found].series, kap_str(id));
-    if (kap_map_len(kept[found].series) == 0)
-        drop(found);
+    (void)find_columns(&retained[found], r, columns);
+    struct kap_eval_samples_series *s = kap_map_del(retained[found].series, kap_str(id));
+    if (kap_map_len(retained[found].series) == 0)
+        remove_entry(found);
     return s;
 }
 
-void kap_eval_samples_continue(const struct kap_eval_samples_rest *r, struct kap_eval_samples_series *s)
+void kap_eval_samples_continue(const struct kap_eval_samples_store *r, struct kap_eval_samples_series *s)
 {
     size_t columns[KAP_EVAL_SAMPLES_NAMES], cap = s->cap;
     kap_lock(&lock);
-    struct kap_eval_samples_series *old = nkept ? take(r, s->id, columns) : NULL;
+    struct kap_eval_samples_series *old = nretained ? take_series(r, s->id, columns) : NULL;
     kap_unlock(&lock);
     if (!old)
         return;

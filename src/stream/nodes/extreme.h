@@ -5,7 +5,7 @@
 #include "stream/nodes/sliding.h"
 
 struct kap_extreme {
-    bool has;
+    bool has_value;
     int64_t time_ns;
     struct kap_value v;
     struct kap_sliding sliding;

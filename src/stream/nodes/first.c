@@ -3,7 +3,7 @@
 #include "stream/nodes/select.h"
 
 /* Earlier; of points of one time the largest (of booleans the false) value. */
-static bool better(const struct kap_select *a, const struct kap_value *v, int64_t time_ns)
+static bool is_better(const struct kap_select *a, const struct kap_value *v, int64_t time_ns)
 {
     if (time_ns != a->time_ns)
         return time_ns < a->time_ns;
@@ -11,11 +11,11 @@ static bool better(const struct kap_select *a, const struct kap_value *v, int64_
     return v->type == KAP_BOOL ? order < 0 : order > 0;
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct kap_select *a = acc;
-    return a->has && !better(a, &v, p->time_ns) ? KAP_REDUCE_PASS : kap_select_take(a, &v, p->time_ns);
+    return a->has_value && !is_better(a, &v, p->time_ns) ? KAP_REDUCE_PASS : kap_select_set(a, &v, p->time_ns);
 }
 
 struct acc {
@@ -25,9 +25,9 @@ struct acc {
 static const struct kap_reducer reducer = {
     .name = "first",
     .accepts = KAP_ACCEPT_ALL,
-    .selector = true,
+    .is_selector = true,
     .reset = kap_select_reset,
-    .add = add,
+    .add = add_value,
     .to_floats = kap_select_to_floats,
     .pick_column = kap_first_pick,
     .column_accepts = KAP_ACCEPT_NUMBERS,

@@ -18,14 +18,14 @@ struct state {
 
 /* The flat point of one time as it grows. Its fields' text lies in an arena that is reset with each point. */
 struct group {
-    bool timed; /* time_ns is set */
-    bool open;  /* points of this time came */
+    bool has_time; /* time_ns is set */
+    bool is_open;  /* points of this time came */
     int64_t time_ns;
     const struct kap_sym *name;
     struct kap_field_buf fields;
     struct kap_arena *text;
     size_t charged;
-    struct kap_same_time near; /* with a tolerance: points until it is known which go together */
+    struct kap_same_time waiting; /* with a tolerance: points until it is known which go together */
 };
 
 static enum kap_status open_flatten(struct kap_node *n, void *state, struct kap_error *err)
@@ -43,7 +43,7 @@ static void close_flatten(struct kap_node *n, void *state)
     kap_free(((struct state *)state)->on);
 }
 
-static void charge(struct kap_node *n, struct group *g)
+static void update_charge(struct kap_node *n, struct group *g)
 {
     const size_t bytes = g->fields.cap * sizeof *g->fields.v + (g->text ? kap_arena_bytes(g->text) : 0);
     kap_node_charge(n, (int64_t)bytes - (int64_t)g->charged);
@@ -53,16 +53,16 @@ static void charge(struct kap_node *n, struct group *g)
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct group *g = gs;
-    kap_same_time_done(&g->near, n);
+    kap_same_time_done(&g->waiting, n);
     kap_field_buf_done(&g->fields);
     kap_arena_free(g->text);
     g->text = NULL;
-    charge(n, g);
+    update_charge(n, g);
 }
 
-static void clear(struct group *g)
+static void clear_flat_point(struct group *g)
 {
-    g->open = false;
+    g->is_open = false;
     g->fields.n = 0;
     if (g->text)
         kap_arena_reset(g->text);
@@ -85,10 +85,10 @@ static bool add_prefix(struct kap_node *n, const struct state *s, const struct k
     return true;
 }
 
-static void add(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
+static void merge_point(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    g->open = true;
+    g->is_open = true;
     if (!add_prefix(n, s, p, &name))
         return;
     const size_t prefix = name.n, expected = (size_t)g->fields.n + p->nfields;
@@ -111,7 +111,7 @@ static void add(struct kap_node *n, const struct state *s, struct group *g, cons
         kap_node_note_dropped(n, 1, "a value was replaced by another one with the same time and name");
 }
 
-static struct kap_point flat(const struct group *g, struct kap_group *kg)
+static struct kap_point get_flat_point(const struct group *g, struct kap_group *kg)
 {
     return (struct kap_point){
         .time_ns = g->time_ns,
@@ -127,15 +127,15 @@ static struct kap_point flat(const struct group *g, struct kap_group *kg)
 
 static void emit_flat(struct kap_node *n, struct group *g, struct kap_group *kg)
 {
-    const struct kap_point q = flat(g, kg);
+    const struct kap_point q = get_flat_point(g, kg);
     if (q.nfields)
         kap_emit_point(n, &q);
-    clear(g);
+    clear_flat_point(g);
 }
 
 /* ---- with a tolerance ---- */
 
-struct near {
+struct near_context {
     struct kap_node *n;
     const struct state *s;
     struct group *g;
@@ -143,9 +143,9 @@ struct near {
     bool in_batch;
 };
 
-static bool differ(void *ctx, const struct kap_point *a, const struct kap_point *b)
+static bool has_other_tags(void *ctx, const struct kap_point *a, const struct kap_point *b)
 {
-    const struct state *s = ((struct near *)ctx)->s;
+    const struct state *s = ((struct near_context *)ctx)->s;
     for (size_t i = 0; i < s->cfg->on.n; i++)
         if (!kap_str_eq(*kap_tags_get(a->tags, s->on[i]), *kap_tags_get(b->tags, s->on[i])))
             return true;
@@ -154,141 +154,141 @@ static bool differ(void *ctx, const struct kap_point *a, const struct kap_point 
 
 static void flatten_near(void *ctx, const struct kap_message *v, size_t count, int64_t time_ns)
 {
-    const struct near *near = ctx;
+    const struct near_context *near = ctx;
     struct group *g = near->g;
-    clear(g);
-    g->timed = true;
+    clear_flat_point(g);
+    g->has_time = true;
     g->time_ns = time_ns;
     for (size_t i = 0; i < count; i++)
-        add(near->n, near->s, g, v[i].point);
-    const struct kap_point q = flat(g, near->kg);
+        merge_point(near->n, near->s, g, v[i].point);
+    const struct kap_point q = get_flat_point(g, near->kg);
     if (q.nfields && near->in_batch)
         kap_emit_batch_point(near->n, &q);
     else if (q.nfields)
         kap_emit_point(near->n, &q);
-    clear(g);
+    clear_flat_point(g);
 }
 
-static void pass_near(struct near *near, int64_t time_ns)
+static void advance_near_time(struct near_context *near, int64_t time_ns)
 {
-    kap_same_time_pass(&near->g->near, near->n, time_ns, near->s->cfg->tolerance_ns,
-                       &(struct kap_same_time_fns){ differ, flatten_near, near });
+    kap_same_time_advance(&near->g->waiting, near->n, time_ns, near->s->cfg->tolerance_ns,
+                          &(struct kap_same_time_fns){ has_other_tags, flatten_near, near });
 }
 
 /* A point without the tags is dropped, but its time counts. */
-static void add_near(struct near *near, const struct kap_point *p)
+static void add_near(struct near_context *near, const struct kap_point *p)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     if (add_prefix(near->n, near->s, p, &name))
-        kap_same_time_add(&near->g->near, near->n, p, near->s->cfg->tolerance_ns,
-                          &(struct kap_same_time_fns){ differ, flatten_near, near });
+        kap_same_time_add(&near->g->waiting, near->n, p, near->s->cfg->tolerance_ns,
+                          &(struct kap_same_time_fns){ has_other_tags, flatten_near, near });
     else
-        pass_near(near, p->time_ns);
+        advance_near_time(near, p->time_ns);
 }
 
 /* ---- messages ---- */
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
     if (!g->name)
         g->name = p->name;
-    if (g->timed && t_ns != g->time_ns && g->open)
+    if (g->has_time && t_ns != g->time_ns && g->is_open)
         emit_flat(n, g, p->group);
-    if (s->cfg->tolerance_ns && !g->open) { /* it is open when a snapshot had points */
-        add_near(&(struct near){ n, s, g, p->group, false }, p);
+    if (s->cfg->tolerance_ns && !g->is_open) { /* it is open when a snapshot had points */
+        add_near(&(struct near_context){ n, s, g, p->group, false }, p);
     } else {
-        g->timed = true;
+        g->has_time = true;
         g->time_ns = t_ns;
-        add(n, s, g, p);
+        merge_point(n, s, g, p);
     }
-    charge(n, g);
+    update_charge(n, g);
 }
 
-static void pass_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
+static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     const struct state *s = state;
     struct group *g = gs;
-    if (g->open && kap_time_round(time_ns, s->cfg->tolerance_ns) > g->time_ns)
+    if (g->is_open && kap_time_round(time_ns, s->cfg->tolerance_ns) > g->time_ns)
         emit_flat(n, g, kg);
-    pass_near(&(struct near){ n, s, g, kg, false }, time_ns);
+    advance_near_time(&(struct near_context){ n, s, g, kg, false }, time_ns);
 }
 
 /* Points that may still be separated are a tag of the flat one: servers that do not know the tag use the flat one. */
-static int64_t passed(const struct state *s, const struct group *g, int64_t time_ns)
+static int64_t compute_output_time(const struct state *s, const struct group *g, int64_t time_ns)
 {
-    const int64_t passed_ns = kap_same_time_passed(g ? &g->near : NULL, time_ns, s->cfg->tolerance_ns);
-    return g && g->open ? KAP_MIN(passed_ns, g->time_ns) : passed_ns;
+    const int64_t passed_ns = kap_same_time_output_progress(g ? &g->waiting : NULL, time_ns, s->cfg->tolerance_ns);
+    return g && g->is_open ? KAP_MIN(passed_ns, g->time_ns) : passed_ns;
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
-    pass_time(n, state, gs, b->group, b->time_ns);
-    kap_emit_barrier(n, &(struct kap_barrier){ passed(state, gs, b->time_ns), b->group });
+    advance_time(n, state, gs, b->group, b->time_ns);
+    kap_emit_barrier(n, &(struct kap_barrier){ compute_output_time(state, gs, b->time_ns), b->group });
 }
 
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct kap_progress out = *p;
     void *g;
-    kap_progress_groups(n, state, gs, p, pass_time);
-    out.time_ns = passed(state, gs, p->time_ns);
+    kap_progress_groups(n, state, gs, p, advance_time);
+    out.time_ns = compute_output_time(state, gs, p->time_ns);
     for (uint32_t i = 0; !p->group && kap_node_next_group(n, &i, NULL, &g);)
-        out.time_ns = passed(state, g, out.time_ns);
+        out.time_ns = compute_output_time(state, g, out.time_ns);
     kap_emit_progress(n, &out);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
     struct kap_batch_begin nb = *b;
     nb.size_hint = 0;
-    clear(g);
+    clear_flat_point(g);
     g->name = b->name;
-    g->timed = false;
+    g->has_time = false;
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
     if (s->cfg->tolerance_ns) {
-        add_near(&(struct near){ n, s, g, p->group, true }, p);
+        add_near(&(struct near_context){ n, s, g, p->group, true }, p);
         return;
     }
-    if (g->timed && t_ns != g->time_ns && g->open) {
-        const struct kap_point q = flat(g, p->group);
+    if (g->has_time && t_ns != g->time_ns && g->is_open) {
+        const struct kap_point q = get_flat_point(g, p->group);
         if (q.nfields)
             kap_emit_batch_point(n, &q);
-        clear(g);
+        clear_flat_point(g);
     }
-    g->timed = true;
+    g->has_time = true;
     g->time_ns = t_ns;
-    add(n, s, g, p);
+    merge_point(n, s, g, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
-    pass_near(&(struct near){ n, state, g, b->group, true }, INT64_MAX);
-    if (g->open) {
-        const struct kap_point q = flat(g, b->group);
+    advance_near_time(&(struct near_context){ n, state, g, b->group, true }, INT64_MAX);
+    if (g->is_open) {
+        const struct kap_point q = get_flat_point(g, b->group);
         if (q.nfields)
             kap_emit_batch_point(n, &q);
-        clear(g);
+        clear_flat_point(g);
     }
     kap_emit_end(n, b);
-    charge(n, g);
+    update_charge(n, g);
 }
 
 /* Points that may yet go apart are a tag of the flat one: servers that do not know of it go on with the flat one. */
 #define POINTS_TAG "\1points"
 
-static const struct kap_tags *points_tag(const struct kap_same_time *s)
+static const struct kap_tags *make_points_tag(const struct kap_same_time *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_snap w = kap_snap_writer(&b, 1);
@@ -307,38 +307,38 @@ static enum kap_status load_points(struct kap_node *n, const struct state *s, st
         struct kap_point *p = kap_snap_get_point(&r, kap_node_groups(n));
         if (!p)
             break;
-        kap_same_time_load(&g->near, n, p, s->cfg->tolerance_ns);
+        kap_same_time_load(&g->waiting, n, p, s->cfg->tolerance_ns);
         kap_point_free(kap_node_groups(n), p);
     }
     return kap_snap_end(&r, err);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *g = gs;
-    struct group one = { 0 }; /* of all that is held */
-    if (!kg || (!g->timed && !g->near.n))
+    struct group merged = { 0 }; /* of all that is held */
+    if (!kg || (!g->has_time && !g->waiting.n))
         return;
-    for (size_t i = 0; i < g->near.n; i++)
-        add(n, s, &one, g->near.v[i].point);
-    if (g->near.n) {
-        one.name = g->name;
-        one.time_ns = kap_time_round(g->near.v[0].point->time_ns, s->cfg->tolerance_ns);
+    for (size_t i = 0; i < g->waiting.n; i++)
+        merge_point(n, s, &merged, g->waiting.v[i].point);
+    if (g->waiting.n) {
+        merged.name = g->name;
+        merged.time_ns = kap_time_round(g->waiting.v[0].point->time_ns, s->cfg->tolerance_ns);
     }
-    const struct kap_tags *tags = g->near.n ? points_tag(&g->near) : kap_tags_ref(kg->tags);
+    const struct kap_tags *tags = g->waiting.n ? make_points_tag(&g->waiting) : kap_tags_ref(kg->tags);
     struct kap_snap w = kap_snap_writer(out, 1);
-    struct kap_point q = flat(g->near.n ? &one : g, kg);
+    struct kap_point q = get_flat_point(g->waiting.n ? &merged : g, kg);
     q.tags = tags;
-    kap_snap_u64(&w, g->near.n ? one.open : g->open);
+    kap_snap_u64(&w, g->waiting.n ? merged.is_open : g->is_open);
     kap_snap_point(&w, &q);
     kap_tags_unref(tags);
-    kap_field_buf_done(&one.fields);
-    kap_arena_free(one.text);
+    kap_field_buf_done(&merged.fields);
+    kap_arena_free(merged.text);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct group *g = gs;
     if (!kg || !data.n)
@@ -356,8 +356,8 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
         return st;
     }
     if (p) {
-        g->timed = true;
-        g->open = is_open;
+        g->has_time = true;
+        g->is_open = is_open;
         g->time_ns = p->time_ns;
         for (uint32_t i = 0; i < p->nfields; i++) {
             struct kap_value v = p->fields[i].v;
@@ -369,12 +369,12 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
             kap_field_buf_add(&g->fields, p->fields[i].key, v);
         }
         kap_point_free(kap_node_groups(n), p);
-        charge(n, g);
+        update_charge(n, g);
     }
     return kap_snap_end(&r, err);
 }
 
-static void init(void *config)
+static void init_config(void *config)
 {
     ((struct config *)config)->delimiter = KAP_STR(".");
 }
@@ -410,20 +410,20 @@ static const struct kap_prop props[] = {
 };
 
 static const struct kap_node_run run = {
-    .holds = "points of the same time are gathered until a later one comes",
+    .wait_reason = "points of the same time are gathered until a later one comes",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_flatten,
     .close = close_flatten,
     .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .barrier = barrier,
-    .progress = progress,
-    .save = save,
-    .load = load,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .progress = on_progress,
+    .save = save_state,
+    .load = load_state,
 };
 
 const struct kap_node_type kap_node_flatten = {
@@ -435,7 +435,7 @@ const struct kap_node_type kap_node_flatten = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .init = init,
+    .init = init_config,
     .props = props,
     .run = &run,
 };

@@ -9,29 +9,29 @@
 struct state {
     const struct kap_from *cfg;
     const struct kap_sym *db, *rp, *name; /* NULL: any */
-    struct kap_lambda *where;             /* see condition() */
+    struct kap_lambda *where;             /* see get_condition() */
     struct kap_lambda_state *where_state;
     struct kap_grouper grouper;
     const struct kap_sym *tag; /* of a condition "tag" == 'value' that must hold; NULL: none */
     struct kap_str tag_value;
-    bool routed;                    /* below the root: the router may have found the group */
+    bool is_routed;                 /* below the root: the router may have found the group */
     struct kap_series_times *times; /* with maxAge() */
     struct kap_late_points late;    /* with lateness() */
 };
 
-static const struct kap_sym *wanted(struct kap_str s)
+static const struct kap_sym *intern_or_null(struct kap_str s)
 {
     return s.n ? kap_sym(s) : NULL;
 }
 
 /* A condition on one tag among those that are joined with AND. */
-static void find_tag(struct state *s, const struct kap_expr *e)
+static void find_required_tag(struct state *s, const struct kap_expr *e)
 {
     if (s->tag || e->kind != KAP_EXPR_BINARY)
         return;
     if (e->op == KAP_OP_AND) {
-        find_tag(s, e->left);
-        find_tag(s, e->right);
+        find_required_tag(s, e->left);
+        find_required_tag(s, e->right);
         return;
     }
     if (e->op != KAP_OP_EQ)
@@ -67,15 +67,15 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
             return kap_wrap(err, "Failed to compile from expression");
         s->where_state = kap_lambda_state_new(s->where);
         if (!kap_lambda_stateful(s->where)) { /* a stateful one must see every point */
-            find_tag(s, s->cfg->where);
+            find_required_tag(s, s->cfg->where);
             kap_lambda_free(KAP_STEAL(s->where));
         }
     }
     const struct kap_graph_node *gn = kap_node_graph(n);
-    s->routed = gn->nparents == 1 && gn->parents[0]->type == &kap_node_stream;
-    s->db = wanted(s->cfg->database);
-    s->rp = wanted(s->cfg->retention_policy);
-    s->name = wanted(s->cfg->measurement);
+    s->is_routed = gn->nparents == 1 && gn->parents[0]->type == &kap_node_stream;
+    s->db = intern_or_null(s->cfg->database);
+    s->rp = intern_or_null(s->cfg->retention_policy);
+    s->name = intern_or_null(s->cfg->measurement);
     kap_grouper_open(&s->grouper, &s->cfg->group_by);
     if (s->cfg->lateness_ns < 0)
         return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
@@ -96,7 +96,7 @@ static void close_from(struct kap_node *n, void *state)
 }
 
 /* NULL: there is none. It is compiled when the first point comes: there may be thousands of tasks that none comes for. */
-static inline const struct kap_lambda *condition(struct state *s)
+static inline const struct kap_lambda *get_condition(struct state *s)
 {
     if (__builtin_expect(!s->where && s->cfg->where, 0) &&
         kap_lambda_borrow(s->cfg->where, NULL, &s->where, NULL) != KAP_OK)
@@ -105,7 +105,7 @@ static inline const struct kap_lambda *condition(struct state *s)
 }
 
 /* A name that is both a tag and a field is an error in the expression; only a point shows it. */
-static bool names_a_field(const struct state *s, const struct kap_point *p)
+static bool condition_reads_field(const struct state *s, const struct kap_point *p)
 {
     const struct kap_sym *const *refs;
     const size_t n = kap_lambda_refs(s->where, &refs);
@@ -115,14 +115,14 @@ static bool names_a_field(const struct state *s, const struct kap_point *p)
     return false;
 }
 
-static bool names_series(const struct state *s, const struct kap_point *p)
+static bool matches_names(const struct state *s, const struct kap_point *p)
 {
     return (!s->db || p->db == s->db) && (!s->rp || p->rp == s->rp) && (!s->name || p->name == s->name);
 }
 
-static inline bool passes(struct kap_node *n, struct state *s, const struct kap_point *p)
+static inline bool passes_condition(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    if (!condition(s) || (s->routed && p->decided && !names_a_field(s, p)))
+    if (!get_condition(s) || (s->is_routed && p->is_selected && !condition_reads_field(s, p)))
         return true;
     struct kap_error err;
     bool pass = false;
@@ -133,7 +133,7 @@ static inline bool passes(struct kap_node *n, struct state *s, const struct kap_
     return pass;
 }
 
-static struct kap_group *group_of(struct kap_node *n, struct state *s, const struct kap_point *p)
+static struct kap_group *find_group(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     const struct kap_dims dims = kap_grouper_dims(&s->grouper, p->tags);
     return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
@@ -148,9 +148,9 @@ static void route_key(struct kap_node *n, void *state, struct kap_route_key *ret
 }
 
 /* A pure condition on tags alone has one result for the whole series; where that is an error, points find out. */
-static enum kap_wanted where_of_series(struct kap_node *n, struct state *s, const struct kap_point *series)
+static enum kap_wanted evaluate_for_series(struct kap_node *n, struct state *s, const struct kap_point *series)
 {
-    if (!condition(s))
+    if (!get_condition(s))
         return KAP_WANTED;
     if (!kap_lambda_pure(s->where))
         return KAP_MAYBE_WANTED;
@@ -168,25 +168,25 @@ static enum kap_wanted where_of_series(struct kap_node *n, struct state *s, cons
 static enum kap_wanted route(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group)
 {
     struct state *s = state;
-    if (!names_series(s, series))
+    if (!matches_names(s, series))
         return KAP_UNWANTED;
-    const enum kap_wanted wanted = where_of_series(n, s, series);
+    const enum kap_wanted wanted = evaluate_for_series(n, s, series);
     if (wanted != KAP_UNWANTED)
-        *group = group_of(n, s, series);
+        *group = find_group(n, s, series);
     return wanted;
 }
 
 /* The condition has dropped a point of a series that is wanted. Of others nothing is said, as the index keeps them from
  * this node. */
-static bool reports_progress(struct kap_node *n, struct state *s, const struct kap_point *p)
+static bool should_report_progress(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     if (!kap_node_progress_wanted(n))
         return false;
     const struct kap_str *tag = s->tag ? kap_tags_get(p->tags, s->tag) : NULL;
-    return !(tag && !kap_str_eq(*tag, s->tag_value)) && where_of_series(n, s, p) != KAP_UNWANTED;
+    return !(tag && !kap_str_eq(*tag, s->tag_value)) && evaluate_for_series(n, s, p) != KAP_UNWANTED;
 }
 
-static inline int64_t cut(const struct state *s, int64_t time_ns)
+static inline int64_t adjust_time(const struct state *s, int64_t time_ns)
 {
     if (__builtin_expect((s->cfg->truncate_ns | s->cfg->round_ns) == 0, 1))
         return time_ns;
@@ -194,19 +194,19 @@ static inline int64_t cut(const struct state *s, int64_t time_ns)
 }
 
 /* The condition is false. */
-static __attribute__((noinline)) void leave_out(struct kap_node *n, struct state *s, const struct kap_point *p)
+static __attribute__((noinline)) void drop_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    if (!reports_progress(n, s, p))
+    if (!should_report_progress(n, s, p))
         return;
-    struct kap_group *g = s->routed && p->group ? kap_group_ref(p->group) : group_of(n, s, p);
-    kap_emit_progress(n, &(struct kap_progress){ cut(s, p->time_ns), g });
+    struct kap_group *g = s->is_routed && p->group ? kap_group_ref(p->group) : find_group(n, s, p);
+    kap_emit_progress(n, &(struct kap_progress){ adjust_time(s, p->time_ns), g });
     kap_group_unref(kap_node_groups(n), g);
 }
 
-static inline void take(struct kap_node *n, struct state *s, const struct kap_point *p)
+static inline void process_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    if (!passes(n, s, p)) {
-        leave_out(n, s, p);
+    if (!passes_condition(n, s, p)) {
+        drop_point(n, s, p);
         return;
     }
     if (s->times && kap_series_times_is_old(s->times, n, p)) {
@@ -214,70 +214,70 @@ static inline void take(struct kap_node *n, struct state *s, const struct kap_po
         return;
     }
     struct kap_point q = *p;
-    q.time_ns = cut(s, p->time_ns);
-    if (s->routed && p->group) {
+    q.time_ns = adjust_time(s, p->time_ns);
+    if (s->is_routed && p->group) {
         kap_emit_point(n, &q);
         return;
     }
-    q.group = group_of(n, s, p);
+    q.group = find_group(n, s, p);
     if (kap_node_admit_group(n, q.group))
         kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
 }
 
-static __attribute__((noinline)) void take_sorted(struct kap_node *n, struct state *s, bool all)
+static __attribute__((noinline)) void release_delayed(struct kap_node *n, struct state *s, bool all)
 {
-    for (struct kap_point *p; (p = kap_late_next(&s->late, all)); kap_late_done(n, p))
-        take(n, s, p);
+    for (struct kap_point *p; (p = kap_late_next(&s->late, all)); kap_late_free_point(n, p))
+        process_point(n, s, p);
 }
 
-enum { NOTHING_COMES = 1 };
+enum { IDLE_TIMER = 1 };
 
-static __attribute__((noinline)) void sort_in(struct kap_node *n, struct state *s, const struct kap_point *p)
+static __attribute__((noinline)) void delay_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    if (kap_node_ahead(n, p->time_ns)) { /* all others would be late */
-        take(n, s, p);
+    if (kap_node_is_far_ahead(n, p->time_ns)) { /* all others would be late */
+        process_point(n, s, p);
         return;
     }
     const bool first = s->late.waiting.n == 0;
     struct kap_point q = *p;
     if (!q.group)
-        q.group = group_of(n, s, p);
+        q.group = find_group(n, s, p);
     if (!kap_late_add(&s->late, n, &q))
         kap_node_error(n, q.group, "dropped a point that came later than lateness() allows");
     if (!p->group)
         kap_group_unref(kap_node_groups(n), q.group);
     if (first)
-        kap_node_set_timer(n, NOTHING_COMES, s->late.arrived_ns + s->cfg->lateness_ns);
-    take_sorted(n, s, false);
+        kap_node_set_timer(n, IDLE_TIMER, s->late.arrived_ns + s->cfg->lateness_ns);
+    release_delayed(n, s, false);
 }
 
 /* The last points are not held back until others come. */
-static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
     s->late.arrived_ns = KAP_MIN(s->late.arrived_ns, now_ns); /* the clock may have been set back */
     const int64_t due_ns = s->late.arrived_ns + s->cfg->lateness_ns;
     if (now_ns < due_ns)
-        kap_node_set_timer(n, NOTHING_COMES, due_ns);
+        kap_node_set_timer(n, IDLE_TIMER, due_ns);
     else
-        take_sorted(n, s, true);
+        release_delayed(n, s, true);
 }
 
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
-    take_sorted(n, state, true);
+    release_delayed(n, state, true);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    if (!names_series(s, p))
+    if (!matches_names(s, p))
         return;
     if (__builtin_expect(s->cfg->lateness_ns != 0, 0))
-        sort_in(n, s, p);
+        delay_point(n, s, p);
     else
-        take(n, s, p);
+        process_point(n, s, p);
 }
 
 /* Emits the rows that have passed among the first `done` ones, up to the first that may be too old. */
@@ -293,15 +293,15 @@ static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct ka
     return done;
 }
 
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
     const struct kap_row_points *p = r->points;
     const struct kap_point series = { .db = p->db, .rp = p->rp, .name = p->name };
-    if (!s->routed || s->where_state || s->cfg->lateness_ns || s->cfg->truncate_ns || s->cfg->round_ns ||
-        !names_series(s, &series))
+    if (!s->is_routed || s->where_state || s->cfg->lateness_ns || s->cfg->truncate_ns || s->cfg->round_ns ||
+        !matches_names(s, &series))
         return 0;
-    if (!condition(s)) {
+    if (!get_condition(s)) {
         if (s->times)
             return emit_recent(n, s, r, *r, r->n);
         kap_emit_rows(n, r);
@@ -318,7 +318,7 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
 }
 
 /* The times of series are saved where the node has no other state. Earlier releases, and a node without the option, skip them there. */
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
     if (g)
@@ -334,8 +334,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
     }
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct state *s = state;
     if (g || !data.n)
@@ -350,7 +350,7 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     kap_late_load(&s->late, n, &r);
     s->late.arrived_ns = kap_node_now(n);
     if (s->late.waiting.n)
-        kap_node_set_timer(n, NOTHING_COMES, s->late.arrived_ns + s->cfg->lateness_ns);
+        kap_node_set_timer(n, IDLE_TIMER, s->late.arrived_ns + s->cfg->lateness_ns);
     return kap_snap_end(&r, err);
 }
 
@@ -397,7 +397,7 @@ static enum kap_status set_max_age(void *config, struct kap_arena *arena, const 
     return KAP_OK;
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_from *c = node->config;
     return kap_group_by_check(&c->group_by, err);
@@ -451,34 +451,35 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
+                              void *ctx)
 {
     const struct kap_from *cfg = node->config;
     if (cfg->where)
         fn(ctx, cfg->where);
 }
 
-static bool waits(const struct kap_graph_node *node)
+static bool emits_async(const struct kap_graph_node *node)
 {
     return ((const struct kap_from *)node->config)->lateness_ns > 0;
 }
 
 static const struct kap_node_run run = {
     .progress = kap_stop_progress,
-    .drops = "another database, policy or measurement, or the where() condition was false",
+    .drop_reason = "another database, policy or measurement, or the where() condition was false",
     .state_size = sizeof(struct state),
     .open = open_from,
     .close = close_from,
-    .point = point,
-    .rows = rows,
-    .timer = timer,
-    .waits = waits,
-    .finish = finish,
-    .save = save,
-    .load = load,
+    .point = on_point,
+    .rows = on_rows,
+    .timer = on_timer,
+    .emits_async = emits_async,
+    .finish = on_finish,
+    .save = save_state,
+    .load = load_state,
     .route_key = route_key,
     .route = route,
-    .expressions = expressions,
+    .expressions = visit_expressions,
 };
 
 const struct kap_node_type kap_node_from = {
@@ -493,6 +494,6 @@ const struct kap_node_type kap_node_from = {
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct kap_from),
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

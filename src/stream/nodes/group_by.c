@@ -8,22 +8,22 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
-struct held {
+struct pending_batch {
     struct kap_group *group;
     struct kap_batch batch;
     size_t bytes;
-    bool ended; /* the group is to be forgotten below, after its batch */
+    bool is_deleted; /* the group is to be forgotten below, after its batch */
 };
 
 struct state {
     struct kap_grouper grouper;
-    struct kap_map *held; /* group pointer -> struct held, in order of appearance */
-    bool timed;           /* last_ns is set */
+    struct kap_map *pending; /* group pointer -> struct pending_batch, in order of appearance */
+    bool has_time;           /* last_ns is set */
     int64_t last_ns;
     struct kap_batch_begin begin; /* of the batch that arrives; its group is borrowed until its end */
 };
 
-static struct kap_str key_of(struct kap_group *const *g)
+static struct kap_str make_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof(struct kap_group *));
 }
@@ -32,38 +32,38 @@ static enum kap_status open_group_by(struct kap_node *n, void *state, struct kap
 {
     struct state *s = state;
     kap_grouper_open(&s->grouper, kap_node_config(n));
-    s->held = kap_map_new();
+    s->pending = kap_map_new();
     return KAP_OK;
 }
 
-static void held_free(struct kap_node *n, struct held *h)
+static void free_pending(struct kap_node *n, struct pending_batch *pb)
 {
-    kap_node_charge(n, -(int64_t)h->bytes);
-    kap_batch_clear(kap_node_groups(n), &h->batch);
-    kap_group_unref(kap_node_groups(n), h->group);
-    kap_free(h);
+    kap_node_charge(n, -(int64_t)pb->bytes);
+    kap_batch_clear(kap_node_groups(n), &pb->batch);
+    kap_group_unref(kap_node_groups(n), pb->group);
+    kap_free(pb);
 }
 
 static void close_group_by(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    void *h;
-    for (size_t i = 0; kap_map_next(s->held, &i, NULL, &h);)
-        held_free(n, h);
-    kap_map_free(s->held);
+    void *pb;
+    for (size_t i = 0; kap_map_next(s->pending, &i, NULL, &pb);)
+        free_pending(n, pb);
+    kap_map_free(s->pending);
     kap_grouper_close(&s->grouper);
 }
 
-static struct kap_dims dims_of(struct state *s, const struct kap_group *old, const struct kap_tags *tags)
+static struct kap_dims compute_dims(struct state *s, const struct kap_group *old, const struct kap_tags *tags)
 {
     struct kap_dims d = kap_grouper_dims(&s->grouper, tags);
     d.by_name |= old->dims->by_name;
     return d;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    const struct kap_dims d = dims_of(state, p->group, p->tags);
+    const struct kap_dims d = compute_dims(state, p->group, p->tags);
     struct kap_point q = *p;
     q.group = kap_groups_get(kap_node_groups(n), &d, p->name, p->tags);
     if (kap_node_admit_group(n, q.group))
@@ -72,164 +72,164 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
 }
 
 /* The time is t_ns: batches of another time are complete. */
-static void release(struct kap_node *n, struct state *s, int64_t t_ns)
+static void flush_pending(struct kap_node *n, struct state *s, int64_t t_ns)
 {
-    if (s->timed && t_ns == s->last_ns)
+    if (s->has_time && t_ns == s->last_ns)
         return;
-    s->timed = true;
+    s->has_time = true;
     s->last_ns = t_ns;
-    struct kap_map *held = s->held;
-    s->held = kap_map_new();
+    struct kap_map *pending = s->pending;
+    s->pending = kap_map_new();
     kap_node_set_cardinality(n, 0);
     void *v;
-    for (size_t i = 0; kap_map_next(held, &i, NULL, &v);) {
-        struct held *h = v;
-        kap_batch_sort(&h->batch);
-        h->batch.begin.size_hint = (uint32_t)h->batch.n;
-        kap_emit_batch(n, &h->batch);
-        if (h->ended)
-            kap_emit_delete_group(n, h->group);
-        held_free(n, h);
+    for (size_t i = 0; kap_map_next(pending, &i, NULL, &v);) {
+        struct pending_batch *pb = v;
+        kap_batch_sort(&pb->batch);
+        pb->batch.begin.size_hint = (uint32_t)pb->batch.n;
+        kap_emit_batch(n, &pb->batch);
+        if (pb->is_deleted)
+            kap_emit_delete_group(n, pb->group);
+        free_pending(n, pb);
     }
-    kap_map_free(held);
+    kap_map_free(pending);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
-    release(n, s, b->time_ns);
+    flush_pending(n, s, b->time_ns);
     s->begin = *b;
 }
 
 /* Progress of one parent group has no meaning for the groups here. */
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     if (p->group)
         return;
     if (kap_node_graph(n)->edge == KAP_EDGE_BATCH)
-        release(n, state, p->time_ns);
+        flush_pending(n, state, p->time_ns);
     kap_emit_progress(n, p);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    const struct kap_dims d = dims_of(s, s->begin.group, p->tags);
+    const struct kap_dims d = compute_dims(s, s->begin.group, p->tags);
     struct kap_group *g = kap_groups_get(kap_node_groups(n), &d, s->begin.name, p->tags);
     if (!kap_node_admit_group(n, g)) {
         kap_group_unref(kap_node_groups(n), g);
         return;
     }
-    struct held *h = kap_map_get(s->held, key_of(&g));
-    if (!h) {
-        h = KAP_NEW(struct held);
-        h->group = kap_group_ref(g);
-        h->batch.begin = s->begin;
-        h->batch.begin.group = g;
-        kap_map_put(s->held, key_of(&g), h);
-        kap_node_set_cardinality(n, (int64_t)kap_map_len(s->held));
+    struct pending_batch *pb = kap_map_get(s->pending, make_key(&g));
+    if (!pb) {
+        pb = KAP_NEW(struct pending_batch);
+        pb->group = kap_group_ref(g);
+        pb->batch.begin = s->begin;
+        pb->batch.begin.group = g;
+        kap_map_put(s->pending, make_key(&g), pb);
+        kap_node_set_cardinality(n, (int64_t)kap_map_len(s->pending));
     }
     struct kap_point q = *p;
     q.group = g;
-    kap_batch_add(&h->batch, &q);
-    const size_t bytes = kap_point_bytes(h->batch.points[h->batch.n - 1]) + sizeof(void *);
-    h->bytes += bytes;
+    kap_batch_add(&pb->batch, &q);
+    const size_t bytes = kap_point_bytes(pb->batch.points[pb->batch.n - 1]) + sizeof(void *);
+    pb->bytes += bytes;
     kap_node_charge(n, (int64_t)bytes);
     kap_group_unref(kap_node_groups(n), g);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
 
 static bool is_same_grouping(const struct kap_grouper *g, const struct kap_dims *d)
 {
-    bool same = !g->star && g->dims.n == d->n && (d->by_name || !g->dims.by_name);
+    bool same = !g->has_star && g->dims.n == d->n && (d->by_name || !g->dims.by_name);
     for (uint32_t i = 0; same && i < d->n; i++)
         same = g->dims.names[i] == d->names[i];
     return same;
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct state *s = state;
     if (kap_node_graph(n)->edge == KAP_EDGE_BATCH)
-        release(n, s, b->time_ns);
+        flush_pending(n, s, b->time_ns);
     if (is_same_grouping(&s->grouper, b->group->dims))
         kap_emit_barrier(n, b);
 }
 
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
-    s->timed = false; /* nothing more comes, of whatever time */
-    release(n, s, s->last_ns);
+    s->has_time = false; /* nothing more comes, of whatever time */
+    flush_pending(n, s, s->last_ns);
 }
 
-static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
+static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
-    struct held *h = kap_map_get(((struct state *)state)->held, key_of(&g));
-    if (h)
-        h->ended = true;
+    struct pending_batch *pb = kap_map_get(((struct state *)state)->pending, make_key(&g));
+    if (pb)
+        pb->is_deleted = true;
     else
         kap_emit_delete_group(n, g);
     return true;
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
-    if (g || (!s->timed && !kap_map_len(s->held)))
+    if (g || (!s->has_time && !kap_map_len(s->pending)))
         return;
     struct kap_snap w = kap_snap_writer(out, 1);
-    kap_snap_u64(&w, s->timed);
+    kap_snap_u64(&w, s->has_time);
     kap_snap_i64(&w, s->last_ns);
-    kap_snap_u64(&w, kap_map_len(s->held));
-    void *h;
-    for (size_t i = 0; kap_map_next(s->held, &i, NULL, &h);)
-        kap_snap_batch(&w, &((const struct held *)h)->batch);
+    kap_snap_u64(&w, kap_map_len(s->pending));
+    void *pb;
+    for (size_t i = 0; kap_map_next(s->pending, &i, NULL, &pb);)
+        kap_snap_batch(&w, &((const struct pending_batch *)pb)->batch);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct state *s = state;
     if (g || !data.n)
         return KAP_OK;
     struct kap_snap r;
     KAP_TRY(kap_snap_reader(&r, data, 1, err));
-    s->timed = kap_snap_get_u64(&r) != 0;
+    s->has_time = kap_snap_get_u64(&r) != 0;
     s->last_ns = kap_snap_get_i64(&r);
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
-        struct held *h = KAP_NEW(struct held);
-        if (!kap_snap_get_batch(&r, kap_node_groups(n), &h->batch)) {
-            kap_free(h);
+        struct pending_batch *pb = KAP_NEW(struct pending_batch);
+        if (!kap_snap_get_batch(&r, kap_node_groups(n), &pb->batch)) {
+            kap_free(pb);
             break;
         }
-        h->group = h->batch.begin.group; /* the reference came with the batch */
-        for (size_t i = 0; i < h->batch.n; i++)
-            h->bytes += kap_point_bytes(h->batch.points[i]) + sizeof(void *);
-        kap_node_charge(n, (int64_t)h->bytes);
-        struct held *same = kap_map_put(s->held, key_of(&h->group), h);
+        pb->group = pb->batch.begin.group; /* the reference came with the batch */
+        for (size_t i = 0; i < pb->batch.n; i++)
+            pb->bytes += kap_point_bytes(pb->batch.points[i]) + sizeof(void *);
+        kap_node_charge(n, (int64_t)pb->bytes);
+        struct pending_batch *same = kap_map_put(s->pending, make_key(&pb->group), pb);
         if (same)
-            held_free(n, same);
+            free_pending(n, same);
     }
-    kap_node_set_cardinality(n, (int64_t)kap_map_len(s->held));
+    kap_node_set_cardinality(n, (int64_t)kap_map_len(s->pending));
     return kap_snap_end(&r, err);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     return kap_group_by_set(config, arena, args, nargs, err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     return kap_group_by_check(node->config, err);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     c->tags = true;
     kap_columns_below(node, c);
@@ -249,17 +249,17 @@ static const struct kap_node_run run = {
     .state_size = sizeof(struct state),
     .open = open_group_by,
     .close = close_group_by,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .progress = progress,
-    .end = end,
-    .barrier = barrier,
-    .delete_group = delete_group,
-    .finish = finish,
-    .save = save,
-    .load = load,
-    .needs = needs,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .progress = on_progress,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .delete_group = on_delete_group,
+    .finish = on_finish,
+    .save = save_state,
+    .load = load_state,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_group_by = {
@@ -271,8 +271,8 @@ const struct kap_node_type kap_node_group_by = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct kap_group_by),
-    .args = args,
+    .args = parse_args,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

@@ -19,8 +19,8 @@ struct acc {
 #define HORIZON_MAX 1000000
 #define SERIES_MAX 1000000
 /* The work for each of the 16 starting points, in steps of the series: some seconds. It is counted, so all replicas give up alike. */
-#define START_STEPS 40000000L
-#define SIMPLEX_CELLS_A_STEP 32 /* An iteration also reads the whole simplex. */
+#define STEPS_PER_START 40000000L
+#define SIMPLEX_CELLS_PER_STEP 32 /* An iteration also reads the whole simplex. */
 
 enum { ALPHA, BETA, GAMMA, PHI, LEVEL, TREND, SEASONS };
 
@@ -38,7 +38,7 @@ static double clamp(double x)
 
 /* n values from the start of the series on. The seasons in `params` rotate as a ring meanwhile: the search
  * continues with the result. */
-static void forecast(const struct fit *f, double *params, double *out, size_t n)
+static void run_model(const struct fit *f, double *params, double *out, size_t n)
 {
     for (int i = ALPHA; i <= PHI; i++)
         params[i] = clamp(params[i]);
@@ -72,7 +72,7 @@ static double squared_error(void *ctx, double *params)
     const struct fit *f = ctx;
     double sum = 0;
     kap_progress_made();
-    forecast(f, params, f->forecast, f->n);
+    run_model(f, params, f->forecast, f->n);
     for (size_t i = 0; i < f->n; i++) {
         if (isnan(f->y[i]))
             continue;
@@ -91,8 +91,8 @@ static int64_t round_time(int64_t t_ns, int64_t interval_ns)
 }
 
 /* The samples at even steps. False: there is nothing to forecast from. */
-static bool series(const struct kap_samples *s, const struct kap_reduce_config *c, double **ret, size_t *n,
-                   size_t *unused)
+static bool make_even_series(const struct kap_samples *s, const struct kap_reduce_config *c, double **ret, size_t *n,
+                             size_t *unused)
 {
     const int64_t interval_ns = c->interval_ns;
     if (s->n < 2 || (c->season >= 2 && (int64_t)s->n < c->season) || c->horizon <= 0)
@@ -124,7 +124,7 @@ static bool series(const struct kap_samples *s, const struct kap_reduce_config *
 }
 
 /* Starting values of level, trend and seasons. */
-static void guess(const struct fit *f, double *params)
+static void init_params(const struct fit *f, double *params)
 {
     const double *y = f->y, weight = 0.5;
     const size_t m = f->season;
@@ -145,12 +145,12 @@ static void guess(const struct fit *f, double *params)
 }
 
 /* The best fit from a grid of starting points. False: it is too much work. */
-static bool search(struct fit *f, double *start, size_t nparams, double *best)
+static bool search_best_fit(struct fit *f, double *start, size_t nparams, double *best)
 {
     static const double grid[] = { 0.3, 0.7 };
     const double epsilon = 1e-4;
-    const long iterations = (START_STEPS - (long)(nparams * f->n)) /
-                            (long)(2 * f->n + nparams * nparams / SIMPLEX_CELLS_A_STEP);
+    const long iterations = (STEPS_PER_START - (long)(nparams * f->n)) /
+                            (long)(2 * f->n + nparams * nparams / SIMPLEX_CELLS_PER_STEP);
     if (iterations < KAP_MIN((long)nparams, 1000L)) /* The search could not even move each vertex once. */
         return false;
     long left = 0;
@@ -171,63 +171,63 @@ static bool search(struct fit *f, double *start, size_t nparams, double *best)
     return left >= 0;
 }
 
-static void results(const struct kap_samples *s, const struct kap_reduce_config *c, bool with_fit, const double *v,
-                    size_t fitted, size_t n, struct kap_results *out)
+static void add_results(const struct kap_samples *s, const struct kap_reduce_config *c, bool with_fit, const double *v,
+                        size_t fitted, size_t n, struct kap_results *out)
 {
     const int64_t from_ns = with_fit ? s->v[0].time_ns : s->v[s->n - 1].time_ns + c->interval_ns;
     for (size_t i = with_fit ? 0 : fitted, step = 0; i < n; i++, step++)
         if (!isnan(v[i]))
-            kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(v[i]),
-                                                       .timed = true,
-                                                       .time_ns = from_ns + c->interval_ns * (int64_t)step });
+            kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(v[i]),
+                                                             .has_time = true,
+                                                             .time_ns = from_ns + c->interval_ns * (int64_t)step });
 }
 
-static void forecast_all(void *acc, const struct kap_reduce_config *c, bool with_fit, struct kap_results *out)
+static void fit_and_forecast(void *acc, const struct kap_reduce_config *c, bool with_fit, struct kap_results *out)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;
     struct fit f = { .season = c->season < 2 ? 0 : (size_t)c->season };
     double *y;
-    if (!series(s, c, &y, &f.n, &out->unused)) {
-        out->unused = s->n;
+    if (!make_even_series(s, c, &y, &f.n, &out->unused_points)) {
+        out->unused_points = s->n;
         return;
     }
     f.y = y;
     const size_t nparams = SEASONS + f.season, n = f.n + (size_t)c->horizon;
-    double *room = KAP_ARRAY(double, 2 * nparams + f.n + n);
-    double *start = room, *best = room + nparams, *forecasted = best + nparams;
+    double *memory = KAP_ARRAY(double, 2 * nparams + f.n + n);
+    double *start = memory, *best = memory + nparams, *forecasted = best + nparams;
     f.forecast = forecasted + n;
-    guess(&f, start);
-    if (search(&f, start, nparams, best)) {
-        forecast(&f, best, forecasted, n);
-        results(s, c, with_fit, forecasted, f.n, n, out);
+    init_params(&f, start);
+    if (search_best_fit(&f, start, nparams, best)) {
+        run_model(&f, best, forecasted, n);
+        add_results(s, c, with_fit, forecasted, f.n, n, out);
     } else {
         out->failure =
             "the forecast is too much work: use a longer interval, so that the series and its season have fewer points";
     }
-    kap_free(room);
+    kap_free(memory);
     kap_free(y);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
-    forecast_all(acc, c, c->with_fit, out);
+    fit_and_forecast(acc, c, c->with_fit, out);
 }
 
 static const struct kap_reducer reducer = {
     .name = "holtWinters",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .point_times = true,
+    .keeps_own_times = true,
     .reset = kap_samples_reset,
     .add = kap_samples_add,
     .to_floats = kap_samples_to_floats,
-    .emit = emit,
+    .emit = compute_result,
     .done = kap_samples_done,
     .save = kap_samples_save,
     .load = kap_samples_load,
 };
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct kap_reduce_config *c = config;
     KAP_TRY(kap_reduce_args_n(c, arena, args, nargs, 4, err));
@@ -249,11 +249,11 @@ static enum kap_status args_with_fit(void *config, struct kap_graph_node *node, 
                                      const struct kap_arg *list, size_t nargs, struct kap_error *err)
 {
     ((struct kap_reduce_config *)config)->with_fit = true;
-    return args(config, node, arena, list, nargs, err);
+    return parse_args(config, node, arena, list, nargs, err);
 }
 
 KAP_REDUCE_NODE(
-    holt_winters, "holtWinters", KAP_EDGE_BATCH, "(field string, h int, m int, interval duration)", args,
+    holt_winters, "holtWinters", KAP_EDGE_BATCH, "(field string, h int, m int, interval duration)", parse_args,
     "Forecasts h values with seasons of m points (0 or 1: none). The values are interval apart. "
     "A fit that is too much work makes the task fail. 10,000 points with seasons of 600 are always accepted.");
 KAP_REDUCE_NODE(holt_winters_with_fit, "holtWintersWithFit", KAP_EDGE_BATCH,

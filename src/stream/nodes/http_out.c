@@ -15,8 +15,8 @@ enum { PUBLISH_TIMER = 1 };
 
 struct state {
     const struct config *cfg;
-    bool seen; /* "series" is null until there was a group */
-    bool timer, unpublished;
+    bool has_data; /* "series" is null until there was a group */
+    bool is_timer_set, has_changes;
     int64_t next_publish_ns;
     struct kap_buf json;
 };
@@ -39,7 +39,7 @@ static void publish(struct kap_node *n, struct state *s)
     kap_json_object(&j);
     kap_json_key(&j, "series");
     bool ok = true;
-    if (!s->seen) {
+    if (!s->has_data) {
         kap_json_null(&j);
     } else {
         kap_json_array(&j);
@@ -61,34 +61,34 @@ static void publish(struct kap_node *n, struct state *s)
     s->next_publish_ns = kap_node_now(n) + PUBLISH_EVERY_NS;
 }
 
-static void changed(struct kap_node *n, struct state *s)
+static void note_change(struct kap_node *n, struct state *s)
 {
-    s->seen = s->unpublished = true;
-    if (s->timer || kap_node_services(n)->publish_on_request)
+    s->has_data = s->has_changes = true;
+    if (s->is_timer_set || kap_node_services(n)->publish_on_request)
         return;
     const int64_t now_ns = kap_node_now(n);
     if (now_ns >= s->next_publish_ns || s->next_publish_ns > now_ns + PUBLISH_EVERY_NS) { /* the clock was set back */
         publish(n, s);
         return;
     }
-    s->timer = true;
+    s->is_timer_set = true;
     kap_node_set_timer(n, PUBLISH_TIMER, s->next_publish_ns);
 }
 
-static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
-    s->timer = false;
+    s->is_timer_set = false;
     publish(n, s);
 }
 
 /* A request for the result. */
-static bool wake(struct kap_node *n, void *state)
+static bool on_wake(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    if (s->unpublished)
+    if (s->has_changes)
         publish(n, s);
-    s->unpublished = false;
+    s->has_changes = false;
     kap_buf_done(&s->json);
     return false;
 }
@@ -111,7 +111,7 @@ static void close_http_out(struct kap_node *n, void *state)
     kap_buf_done(&s->json);
 }
 
-static void clear(struct kap_node *n, struct group *g)
+static void clear_group(struct kap_node *n, struct group *g)
 {
     kap_point_free(kap_node_groups(n), g->point);
     kap_row_free(g->row);
@@ -124,29 +124,29 @@ static void clear(struct kap_node *n, struct group *g)
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct group *g = gs;
-    clear(n, g);
+    clear_group(n, g);
     kap_batch_clear(kap_node_groups(n), &g->batch);
 }
 
 static void keep_point(struct kap_node *n, struct group *g, const struct kap_point *p)
 {
     if (g->row)
-        clear(n, g);
+        clear_group(n, g);
     const size_t before = g->charged;
     g->point = kap_point_replace(kap_node_groups(n), g->point, &g->charged, p);
     if (g->charged != before)
         kap_node_charge(n, (int64_t)g->charged - (int64_t)before);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     keep_point(n, gs, p);
-    changed(n, state);
+    note_change(n, state);
     kap_emit_point(n, p);
 }
 
 /* The columns of the points where all fields are numbers. */
-static bool number_columns(const struct kap_rows *r, const union kap_cell **columns)
+static bool get_number_columns(const struct kap_rows *r, const union kap_cell **columns)
 {
     for (uint32_t i = 0; i < r->nfields; i++) {
         columns[i] = r->fields[i].type == KAP_FLOAT || r->fields[i].type == KAP_INT ? kap_rows_cells(r, i) : NULL;
@@ -157,7 +157,8 @@ static bool number_columns(const struct kap_rows *r, const union kap_cell **colu
 }
 
 /* Where nothing but numbers differs from the point that is kept, they are put into it. */
-static bool update(struct kap_point *kept, const struct kap_rows *r, const union kap_cell *const *columns, uint8_t at)
+static bool update_in_place(struct kap_point *kept, const struct kap_rows *r, const union kap_cell *const *columns,
+                            uint8_t at)
 {
     const struct kap_row_points *p = r->points;
     if (!kept || kept->nfields != r->nfields || kept->tags != p->tags[at] || kept->name != p->name ||
@@ -173,28 +174,28 @@ static bool update(struct kap_point *kept, const struct kap_rows *r, const union
     return true;
 }
 
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const union kap_cell *columns[KAP_ROWS_FIELDS];
     if (kap_node_graph(n)->nchildren)
         return 0;
-    const bool numbers = number_columns(r, columns);
+    const bool numbers = get_number_columns(r, columns);
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
     uint32_t k = 0;
     for (bool ended = false; k < r->n && !ended; k++) {
         struct group *g = gs[k];
-        if (numbers && update(g->point, r, columns, r->at[k]))
+        if (numbers && update_in_place(g->point, r, columns, r->at[k]))
             continue;
         kap_rows_point(r, r->at[k], fields, &p);
         keep_point(n, g, &p);
-        ended = kap_rows_failed(r);
+        ended = kap_rows_has_task_failed(r);
     }
-    changed(n, state);
+    note_change(n, state);
     return k;
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
     kap_batch_clear(kap_node_groups(n), &g->batch);
@@ -202,37 +203,37 @@ static void begin(struct kap_node *n, void *state, void *gs, const struct kap_ba
     kap_emit_begin(n, b);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     kap_batch_add(&((struct group *)gs)->batch, p);
     kap_emit_batch_point(n, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
-    clear(n, g);
+    clear_group(n, g);
     g->row = kap_row_from_batch(&g->batch);
     g->charged = kap_arena_bytes(g->row->arena);
     kap_node_charge(n, (int64_t)g->charged);
     kap_batch_clear(kap_node_groups(n), &g->batch);
-    changed(n, state);
+    note_change(n, state);
     kap_emit_end(n, b);
 }
 
-static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
+static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     struct state *s = state;
-    s->unpublished = true;
-    if (!s->timer && !kap_node_services(n)->publish_on_request) {
-        s->timer = true;
+    s->has_changes = true;
+    if (!s->is_timer_set && !kap_node_services(n)->publish_on_request) {
+        s->is_timer_set = true;
         kap_node_set_timer(n, PUBLISH_TIMER, kap_node_now(n) + PUBLISH_EVERY_NS);
     }
     kap_emit_delete_group(n, g);
     return true;
 }
 
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
     publish(n, state);
 }
@@ -283,7 +284,7 @@ static struct kap_row *load_row(struct kap_snap *r)
     return row;
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct group *g = gs;
     if (!kg || (!g->point && !g->row))
@@ -296,8 +297,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
         kap_snap_point(&w, g->point);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct group *g = gs;
     if (!kg || !data.n)
@@ -313,12 +314,12 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     }
     kap_node_charge(n, (int64_t)g->charged);
     KAP_TRY(kap_snap_end(&r, err));
-    changed(n, state);
+    note_change(n, state);
     return KAP_OK;
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, "httpOut", err));
@@ -335,17 +336,17 @@ static const struct kap_node_run run = {
     .open = open_http_out,
     .close = close_http_out,
     .group_close = group_close,
-    .point = point,
-    .rows = rows,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .delete_group = delete_group,
-    .finish = finish,
-    .timer = timer,
-    .wake = wake,
-    .save = save,
-    .load = load,
+    .point = on_point,
+    .rows = on_rows,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .delete_group = on_delete_group,
+    .finish = on_finish,
+    .timer = on_timer,
+    .wake = on_wake,
+    .save = save_state,
+    .load = load_state,
 };
 
 const struct kap_node_type kap_node_http_out = {
@@ -359,6 +360,6 @@ const struct kap_node_type kap_node_http_out = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
+    .args = parse_args,
     .run = &run,
 };

@@ -23,14 +23,14 @@ struct config {
 struct state {
     struct kap_delayed backlog;
     const struct config *cfg;
-    struct kap_template *url, *row; /* row NULL: the body is JSON */
-    struct kap_str url_pattern;     /* what `url` was made of */
-    struct kap_buf headers;         /* each "Name: value" with a zero byte, our own last */
-    const struct kap_sym *code;     /* NULL: the status is not kept */
+    struct kap_template *url, *row;   /* row NULL: the body is JSON */
+    struct kap_str url_pattern;       /* what `url` was made of */
+    struct kap_buf headers;           /* each "Name: value" with a zero byte, our own last */
+    const struct kap_sym *code_field; /* NULL: the status is not kept */
     struct kap_field_buf fields;
-    struct kap_arena *arena, *lasting; /* of one request; of the headers */
-    uint64_t caller;                   /* differs for each start of the node */
-    char *cause;                       /* of this member's latest failed attempt since the last response; NULL: none */
+    struct kap_arena *arena, *node_arena; /* of one request; of the headers */
+    uint64_t caller;                      /* differs for each start of the node */
+    char *last_error; /* of this member's latest failed attempt since the last response; NULL: none */
 };
 
 struct group {
@@ -45,12 +45,12 @@ static void close_post(struct kap_node *n, void *state)
     struct state *s = state;
     kap_delayed_done(n, &s->backlog);
     kap_buf_done(&s->headers);
-    kap_free(s->cause);
+    kap_free(s->last_error);
     kap_template_free(s->url);
     kap_template_free(s->row);
     kap_field_buf_done(&s->fields);
     kap_arena_free(s->arena);
-    kap_arena_free(s->lasting);
+    kap_arena_free(s->node_arena);
 }
 
 /* The endpoint's headers, the content type, then those of the script. */
@@ -58,21 +58,21 @@ static void make_headers(struct state *s, const struct kap_httppost_endpoint *e)
 {
     struct kap_headers all = { 0 };
     for (size_t i = 0; e && i < e->nheaders; i++)
-        kap_headers_set(&all, s->lasting, e->headers[i].name, e->headers[i].value);
+        kap_headers_set(&all, s->node_arena, e->headers[i].name, e->headers[i].value);
     if (e && e->username.n && e->password.n) {
         KAP_AUTO_FREE char *value = kap_basic_auth(e->username, e->password);
-        kap_headers_set(&all, s->lasting, KAP_STR("Authorization"), kap_str(value));
+        kap_headers_set(&all, s->node_arena, KAP_STR("Authorization"), kap_str(value));
     }
     if (!s->row)
-        kap_headers_set(&all, s->lasting, KAP_STR("Content-Type"), KAP_STR("application/json"));
+        kap_headers_set(&all, s->node_arena, KAP_STR("Content-Type"), KAP_STR("application/json"));
     for (size_t i = 0; i < s->cfg->headers.n; i++)
-        kap_headers_set(&all, s->lasting, kap_sym_str(s->cfg->headers.v[i].key), s->cfg->headers.v[i].v.s);
-    for (const char **line = kap_headers_lines(&all, s->lasting); *line; line++)
+        kap_headers_set(&all, s->node_arena, kap_sym_str(s->cfg->headers.v[i].key), s->cfg->headers.v[i].v.s);
+    for (const char **line = kap_headers_lines(&all, s->node_arena); *line; line++)
         kap_buf_addn(&s->headers, *line, strlen(*line) + 1);
 }
 
 /* The endpoint's template for rows, if it has one. */
-static enum kap_status open_row(struct state *s, const struct kap_httppost_endpoint *e, struct kap_error *err)
+static enum kap_status open_row_template(struct state *s, const struct kap_httppost_endpoint *e, struct kap_error *err)
 {
     if (e->row_template.n)
         return kap_template_new("row", e->row_template, KAP_TEMPLATE_JSON, &s->row, err);
@@ -85,7 +85,7 @@ static enum kap_status open_row(struct state *s, const struct kap_httppost_endpo
     return kap_template_new("row", kap_buf_str(&text), KAP_TEMPLATE_JSON, &s->row, err);
 }
 
-static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_error *err)
+static enum kap_status configure_node(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     const struct kap_services *services = kap_node_services(n);
     const struct config *c = s->cfg;
@@ -94,9 +94,9 @@ static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_e
         e = services->httppost_endpoint(services->ctx, c->endpoints.v[0]);
         if (!e)
             return kap_fail(err, KAP_EINVAL, "endpoint '%.*s' does not exist", KAP_STR_ARG(c->endpoints.v[0]));
-        KAP_TRY(open_row(s, e, err));
+        KAP_TRY(open_row_template(s, e, err));
     }
-    s->url_pattern = kap_arena_str(s->lasting, e ? e->url : c->urls.v[0]);
+    s->url_pattern = kap_arena_str(s->node_arena, e ? e->url : c->urls.v[0]);
     if (kap_template_new("url", s->url_pattern, KAP_TEMPLATE_JSON, &s->url, err) != KAP_OK)
         return kap_wrap(err, "error in url templating");
     make_headers(s, e);
@@ -111,10 +111,10 @@ static enum kap_status open_post(struct kap_node *n, void *state, struct kap_err
     struct state *s = state;
     s->caller = ++starts;
     s->cfg = kap_node_config(n);
-    s->code = s->cfg->code_field.n ? kap_sym(s->cfg->code_field) : NULL;
+    s->code_field = s->cfg->code_field.n ? kap_sym(s->cfg->code_field) : NULL;
     s->arena = kap_arena_new();
-    s->lasting = kap_arena_new_small();
-    const enum kap_status status = prepare(n, s, err);
+    s->node_arena = kap_arena_new_small();
+    const enum kap_status status = configure_node(n, s, err);
     if (status != KAP_OK)
         close_post(n, state);
     return status;
@@ -141,7 +141,7 @@ static enum kap_status make_body(struct state *s, const struct kap_row *row, str
 }
 
 /* No tag or field chooses where it goes. */
-static struct kap_str checked_url(const struct state *s, struct kap_str url, const struct kap_row *row)
+static struct kap_str escape_url_values(const struct state *s, struct kap_str url, const struct kap_row *row)
 {
     const size_t cells = row->nvalues * row->ncolumns;
     struct kap_str *values = KAP_ARENA_ARRAY(s->arena, struct kap_str, row->tags->n + cells + 1);
@@ -153,7 +153,7 @@ static struct kap_str checked_url(const struct state *s, struct kap_str url, con
             values[n++] = row->values[i].s;
     if (row->name)
         values[n++] = kap_sym_str(row->name);
-    return kap_from_data_url(url, s->url_pattern, values, n, s->arena);
+    return kap_escape_data_in_url(url, s->url_pattern, values, n, s->arena);
 }
 
 struct request {
@@ -163,8 +163,8 @@ struct request {
     struct kap_str url, body, headers;
     int64_t timeout_ns;
     int status;
-    char *reply;  /* the beginning of the response or the error, unless the status is 2xx */
-    char texts[]; /* the strings above */
+    char *error_text; /* the beginning of the response or the error, unless the status is 2xx */
+    char texts[];     /* the strings above */
 };
 
 static const char **split_headers(struct kap_str all, struct kap_arena *arena)
@@ -187,20 +187,20 @@ static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
     const struct kap_http_request req = { "POST",        r->url,          r->body, split_headers(r->headers, arena),
                                           r->timeout_ns, .cancel = cancel };
     struct kap_http_reply reply = { 0 };
-    if (r->services->http_once)
-        r->services->http_once(r->services->ctx, &r->origin, &req, &reply, arena);
+    if (r->services->http_shared)
+        r->services->http_shared(r->services->ctx, &r->origin, &req, &reply, arena);
     else
         r->services->http(r->services->ctx, &req, &reply, arena);
     const struct kap_str text = reply.status ? reply.body : kap_str(reply.error ? reply.error : "");
     r->status = reply.status;
     if (reply.status / 100 != 2)
-        r->reply = kap_strndup(text.n ? text.p : "", KAP_MIN(text.n, (size_t)REPLY_BYTES));
+        r->error_text = kap_strndup(text.n ? text.p : "", KAP_MIN(text.n, (size_t)REPLY_BYTES));
     return !reply.is_cancelled;
 }
 
 static void free_request(struct kap_node_job *job)
 {
-    kap_free(((struct request *)(void *)job)->reply);
+    kap_free(((struct request *)(void *)job)->error_text);
     kap_free(job);
 }
 
@@ -226,7 +226,7 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
     struct kap_str constant;
     size_t bytes;
     kap_arena_reset(s->arena);
-    const bool plain = !s->row && kap_template_constant(s->url, &constant);
+    const bool plain = !s->row && kap_template_is_constant(s->url, &constant);
     struct kap_tvalue dot = { 0 };
     if (!plain)
         dot = kap_t_row(s->arena, row);
@@ -241,7 +241,7 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
         .job = { send_request, free_request },
         .services = kap_node_services(n),
         .origin = { kap_node_task(n), kap_buf_str(&name), s->caller },
-        .url = plain ? kap_buf_str(&url) : checked_url(s, kap_buf_str(&url), row),
+        .url = plain ? kap_buf_str(&url) : escape_url_values(s, kap_buf_str(&url), row),
         .body = kap_buf_str(&body),
         .headers = kap_buf_str(&s->headers),
         .timeout_ns = s->cfg->timeout_ns,
@@ -252,14 +252,14 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
 }
 
 /* A recovered point whose request may have been made gets no request and no status, but must not overtake the points that wait. */
-static bool is_past(const struct kap_node *n)
+static bool may_have_been_posted(const struct kap_node *n)
 {
     return kap_node_is_replaying(n) && (n->instance->recovery != KAP_RECOVERY_MOVED || n->instance->replay.has_gap);
 }
 
 static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
-    if (is_past(n))
+    if (may_have_been_posted(n))
         return 0;
     struct kap_row *row = m->point ? kap_row_from_point(m->point) : kap_row_from_batch(&m->batch);
     const size_t bytes = queue_request(n, state, row, m);
@@ -272,28 +272,28 @@ static void report_response(struct kap_node *n, struct state *s, const struct re
 {
     char status[32];
     snprintf(status, sizeof status, "status %d", r->status);
-    if (r->status || r->reply[0]) { /* A failure of another member comes without a cause. */
-        kap_free(s->cause);
-        s->cause = r->status ? NULL : kap_strndup(r->reply, strlen(r->reply));
+    if (r->status || r->error_text[0]) { /* A failure of another member comes without a cause. */
+        kap_free(s->last_error);
+        s->last_error = r->status ? NULL : kap_strndup(r->error_text, strlen(r->error_text));
     }
     if (r->status == 0) {
-        const char *cause = s->cause ? s->cause : "another member got no response, and its log has the cause";
+        const char *cause = s->last_error ? s->last_error : "another member got no response, and its log has the cause";
         kap_node_error(n, kg, "failed to POST data: %s", cause);
         kap_delayed_report_result(&s->backlog, cause);
         return;
     }
-    if (r->reply)
+    if (r->error_text)
         kap_node_error(n, kg, "POST returned non 2xx status code: %s (code %d)",
-                       s->cfg->capture_response ? r->reply
+                       s->cfg->capture_response ? r->error_text
                                                 : "unknown error, use .captureResponse() to capture the HTTP response",
                        r->status);
-    kap_delayed_report_result(&s->backlog, r->reply && !s->code ? status : NULL);
+    kap_delayed_report_result(&s->backlog, r->error_text && !s->code_field ? status : NULL);
 }
 
-static struct kap_point with_code(struct state *s, const struct kap_point *p, int code)
+static struct kap_point add_status_field(struct state *s, const struct kap_point *p, int code)
 {
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
-    kap_field_buf_set(&s->fields, s->code, kap_value_i(code));
+    kap_field_buf_set(&s->fields, s->code_field, kap_value_i(code));
     return kap_point_with(p, &s->fields);
 }
 
@@ -304,27 +304,28 @@ static bool finish_request(struct kap_node *n, void *state, struct kap_delayed_m
     const int code = r ? r->status : 0;
     if (r)
         report_response(n, s, r, m->batch.begin.group);
-    if (!s->code)
+    if (!s->code_field)
         return true;
     if (m->point) {
-        const struct kap_point q = is_past(n) ? *m->point : with_code(s, m->point, code);
+        const struct kap_point q = may_have_been_posted(n) ? *m->point : add_status_field(s, m->point, code);
         kap_emit_point(n, &q);
         return true;
     }
     kap_emit_begin(n, &m->batch.begin);
     for (size_t i = 0; i < m->batch.n; i++) {
-        const struct kap_point q = is_past(n) ? *m->batch.points[i] : with_code(s, m->batch.points[i], code);
+        const struct kap_point q = may_have_been_posted(n) ? *m->batch.points[i]
+                                                           : add_status_field(s, m->batch.points[i], code);
         kap_emit_batch_point(n, &q);
     }
     kap_emit_end(n, &m->batch.begin);
     return true;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     kap_delayed_add_point(n, &s->backlog, p);
-    if (!s->code)
+    if (!s->code_field)
         kap_emit_point(n, p);
 }
 
@@ -333,29 +334,29 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_batch_clear(kap_node_groups(n), &((struct group *)gs)->batch);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
     kap_batch_clear(kap_node_groups(n), &g->batch);
     g->batch.begin = *b;
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     kap_batch_add(&((struct group *)gs)->batch, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
     struct group *g = gs;
-    if (!s->code)
+    if (!s->code_field)
         kap_emit_batch(n, &g->batch);
     kap_delayed_add_batch(n, &s->backlog, &g->batch);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     return kap_args_strings(&((struct config *)config)->urls, arena, args, nargs, "httpPost", err);
 }
@@ -366,7 +367,7 @@ static enum kap_status set_header(void *config, struct kap_arena *arena, const s
     return kap_keyed_set_string(&((struct config *)config)->headers, arena, args, nargs, "header", err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->urls.n >= 2)
@@ -405,21 +406,21 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static struct kap_str response_field(const struct kap_graph_node *node)
+static struct kap_str get_response_field(const struct kap_graph_node *node)
 {
     return ((const struct config *)node->config)->code_field;
 }
 
 #define COMMON_RUN \
-    .response_field = response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, .omits_empty_state = true, \
+    .response_field = get_response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, .omits_empty_state = true, \
     .state_size = sizeof(struct state), .group_size = sizeof(struct group), .open = open_post, .close = close_post, \
-    .group_close = group_close, .point = point, .begin = begin, .batch_point = batch_point, .end = end, \
-    .wake = kap_delayed_wake, .settle = kap_delayed_settle, .prepare = kap_delayed_prepare, .save = kap_delayed_save, \
-    .load = kap_delayed_load
+    .group_close = group_close, .point = on_point, .begin = on_batch_begin, .batch_point = on_batch_point, \
+    .end = on_batch_end, .wake = kap_delayed_wake, .drain = kap_delayed_drain, .prepare_save = kap_delayed_prepare, \
+    .save = kap_delayed_save, .load = kap_delayed_load
 
 static const struct kap_node_run run_with_code = {
     COMMON_RUN,
-    .recovers = true,
+    .runs_in_recovery = true,
     .barrier = kap_delayed_pass_barrier,
     .progress = kap_delayed_pass_progress,
     .delete_group = kap_delayed_delete_group,
@@ -427,7 +428,7 @@ static const struct kap_node_run run_with_code = {
 
 static const struct kap_node_run *choose_run(const struct kap_graph_node *node)
 {
-    return response_field(node).n ? &run_with_code : node->type->run;
+    return get_response_field(node).n ? &run_with_code : node->type->run;
 }
 
 static const struct kap_node_run run = { COMMON_RUN, .variant = choose_run };
@@ -445,8 +446,8 @@ const struct kap_node_type kap_node_http_post = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
+    .args = parse_args,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

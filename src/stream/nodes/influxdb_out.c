@@ -15,12 +15,13 @@ struct config {
 
 enum { POINTS_WRITTEN, WRITE_ERRORS };
 static const char *const counters[] = { "points_written", "write_errors", NULL };
-enum { FLUSH_TIMER = 1, KEEP_TIMER };
-#define KEEP_NS INT64_C(300000000) /* points are handed over after this time, also when their request is not complete */
+enum { FLUSH_TIMER = 1, PART_TIMER };
+#define PART_DELAY_NS \
+    INT64_C(300000000) /* points are handed over after this time, also when their request is not complete */
 
 /* The result for the points, which another thread reports, also after the node has ended. */
-struct outlet {
-    struct kap_completion receipt;
+struct write_results {
+    struct kap_completion completion;
     kap_mutex lock;
     struct kap_node *node; /* NULL: it is closed */
     int64_t written, errors;
@@ -31,7 +32,7 @@ struct target {
     const struct kap_sym *db, *rp;
     struct kap_buf lines; /* not handed over yet */
     int64_t n, first_ns, last_ns;
-    int64_t handed; /* points of the same request */
+    int64_t submitted; /* points of the same request */
 };
 
 struct column {
@@ -45,51 +46,52 @@ struct state {
     int64_t unit_ns;
     struct target *targets;
     size_t ntargets, cap;
-    bool timer, keep_timer;
+    bool is_flush_timer_set, is_part_timer_set;
     /* After a crash one member replays its input log. The others make no lines until its state is saved, and they take it. */
     bool is_single;
     struct kap_tag_buf tags;
     struct kap_field_buf fields; /* of the latest point, sorted by key */
     struct column *columns;      /* one for each of them */
     size_t columns_cap;
-    struct outlet *outlet;
+    struct write_results *results;
 };
 
 /* --- the outlet --- */
 
-static void told(struct kap_completion *r, int64_t done, int64_t errors)
+static void on_write_result(struct kap_completion *r, int64_t done, int64_t errors)
 {
-    struct outlet *o = (struct outlet *)(void *)r;
-    kap_lock(&o->lock);
-    o->written += done;
-    o->errors += errors;
-    if (o->node)
-        kap_node_wake(o->node);
-    kap_unlock(&o->lock);
+    struct write_results *results = (struct write_results *)(void *)r;
+    kap_lock(&results->lock);
+    results->written += done;
+    results->errors += errors;
+    if (results->node)
+        kap_node_wake(results->node);
+    kap_unlock(&results->lock);
 }
 
-static void free_outlet(struct kap_completion *r)
+static void free_results(struct kap_completion *r)
 {
-    struct outlet *o = (struct outlet *)(void *)r;
-    kap_mutex_destroy(&o->lock);
-    kap_free(o);
+    struct write_results *results = (struct write_results *)(void *)r;
+    kap_mutex_destroy(&results->lock);
+    kap_free(results);
 }
 
-static struct outlet *new_outlet(struct kap_node *n)
+static struct write_results *new_results(struct kap_node *n)
 {
-    struct outlet *o = KAP_NEW(struct outlet);
-    *o = (struct outlet){ .receipt = { .refs = 1, .told = told, .free = free_outlet }, .node = n };
-    kap_mutex_init(&o->lock, "nodes/influxdb_out");
-    return o;
+    struct write_results *results = KAP_NEW(struct write_results);
+    *results = (struct write_results){ .completion = { .refs = 1, .on_result = on_write_result, .free = free_results },
+                                       .node = n };
+    kap_mutex_init(&results->lock, "nodes/influxdb_out");
+    return results;
 }
 
-static bool wake(struct kap_node *n, void *state)
+static bool on_wake(struct kap_node *n, void *state)
 {
-    struct outlet *o = ((struct state *)state)->outlet;
-    kap_lock(&o->lock);
-    const int64_t written = o->written, errors = o->errors;
-    o->written = o->errors = 0;
-    kap_unlock(&o->lock);
+    struct write_results *results = ((struct state *)state)->results;
+    kap_lock(&results->lock);
+    const int64_t written = results->written, errors = results->errors;
+    results->written = results->errors = 0;
+    kap_unlock(&results->lock);
     kap_node_count(n, POINTS_WRITTEN, written);
     kap_node_count(n, WRITE_ERRORS, errors);
     return false;
@@ -97,7 +99,7 @@ static bool wake(struct kap_node *n, void *state)
 
 /* --- life --- */
 
-static const struct kap_sym *given(struct kap_str s)
+static const struct kap_sym *intern_or_null(struct kap_str s)
 {
     return s.n ? kap_sym(s) : NULL;
 }
@@ -111,11 +113,11 @@ static enum kap_status open_out(struct kap_node *n, void *state, struct kap_erro
         return kap_fail(err, KAP_EINVAL, "no InfluxDB cluster configured cannot use the InfluxDBOutNode");
     if (services->influxdb_check && services->influxdb_check(services->ctx, c->cluster, err) != KAP_OK)
         return kap_wrap(err, "failed to get InfluxDB client");
-    s->db = given(c->database);
-    s->rp = given(c->retention_policy);
-    s->name = given(c->measurement);
+    s->db = intern_or_null(c->database);
+    s->rp = intern_or_null(c->retention_policy);
+    s->name = intern_or_null(c->measurement);
     s->unit_ns = KAP_MAX(kap_line_precision(c->precision), 1); /* an unknown word: nanoseconds */
-    s->outlet = new_outlet(n);
+    s->results = new_results(n);
     struct kap_error create_err;
     if (c->create &&
         services->influxdb_create(services->ctx, c->cluster, c->database, c->retention_policy, &create_err) != KAP_OK)
@@ -123,14 +125,14 @@ static enum kap_status open_out(struct kap_node *n, void *state, struct kap_erro
     return KAP_OK;
 }
 
-static void hand_over(struct kap_node *n, struct state *s, struct target *t, bool more)
+static void submit_lines(struct kap_node *n, struct state *s, struct target *t, bool more)
 {
     const struct kap_services *services = kap_node_services(n);
     const struct config *c = s->cfg;
     struct kap_error err;
-    if (t->n == 0 && (more || t->handed == 0))
+    if (t->n == 0 && (more || t->submitted == 0))
         return;
-    (void)wake(n, s);
+    (void)on_wake(n, s);
     const struct kap_influxdb_lines lines = { .task = kap_node_task(n),
                                               .flush_ns = c->flush_interval_ns,
                                               .cluster = c->cluster,
@@ -144,33 +146,33 @@ static void hand_over(struct kap_node *n, struct state *s, struct target *t, boo
                                               .first_ns = t->first_ns,
                                               .last_ns = t->last_ns,
                                               .create = c->create,
-                                              .more = more,
-                                              .single = s->is_single,
-                                              .receipt = &s->outlet->receipt };
+                                              .has_more_parts = more,
+                                              .is_only_writer = s->is_single,
+                                              .completion = &s->results->completion };
     if (services->influxdb_write(services->ctx, &lines, &err) != KAP_OK) {
         kap_node_count(n, WRITE_ERRORS, 1);
         kap_node_error(n, NULL, "failed to write points to InfluxDB: %s", err.msg);
     }
     kap_node_charge(n, -(int64_t)t->lines.n);
     kap_buf_reset(&t->lines);
-    t->handed = more ? t->handed + t->n : 0;
+    t->submitted = more ? t->submitted + t->n : 0;
     t->n = 0;
 }
 
-static void hand_over_all(struct kap_node *n, struct state *s, bool more)
+static void submit_all_lines(struct kap_node *n, struct state *s, bool more)
 {
     for (size_t i = 0; i < s->ntargets; i++)
-        hand_over(n, s, &s->targets[i], more);
+        submit_lines(n, s, &s->targets[i], more);
 }
 
 static void close_out(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    hand_over_all(n, s, false);
-    kap_lock(&s->outlet->lock);
-    s->outlet->node = NULL;
-    kap_unlock(&s->outlet->lock);
-    kap_completion_unref(&s->outlet->receipt);
+    submit_all_lines(n, s, false);
+    kap_lock(&s->results->lock);
+    s->results->node = NULL;
+    kap_unlock(&s->results->lock);
+    kap_completion_unref(&s->results->completion);
     for (size_t i = 0; i < s->ntargets; i++)
         kap_buf_done(&s->targets[i].lines);
     kap_free(s->targets);
@@ -179,27 +181,27 @@ static void close_out(struct kap_node *n, void *state)
     kap_free(s->columns);
 }
 
-static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
-    if (id == KEEP_TIMER)
-        s->keep_timer = false;
+    if (id == PART_TIMER)
+        s->is_part_timer_set = false;
     else
-        s->timer = false;
-    hand_over_all(n, s, id == KEEP_TIMER);
+        s->is_flush_timer_set = false;
+    submit_all_lines(n, s, id == PART_TIMER);
 }
 
 /* A task that continues from the saved state does not make the lines again that are still here. */
 static bool prepare_saving(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    if (kap_node_services(n)->influxdb_keeps)
-        hand_over_all(n, s, true);
+    if (kap_node_services(n)->influxdb_keeps_parts)
+        submit_all_lines(n, s, true);
     s->is_single = false;
     return true;
 }
 
-static struct target *target_of(struct state *s, const struct kap_sym *db, const struct kap_sym *rp)
+static struct target *get_target(struct state *s, const struct kap_sym *db, const struct kap_sym *rp)
 {
     for (size_t i = 0; i < s->ntargets; i++)
         if (s->targets[i].db == db && s->targets[i].rp == rp)
@@ -210,7 +212,7 @@ static struct target *target_of(struct state *s, const struct kap_sym *db, const
     return t;
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_columns(const void *a, const void *b)
 {
     const struct column *x = a, *y = b;
     return kap_sym_cmp(x->key, y->key);
@@ -232,7 +234,7 @@ static void sort_fields(struct state *s, const struct kap_point *p)
         for (uint32_t i = 0; i < p->nfields; i++)
             s->columns[i] = (struct column){ p->fields[i].key, i };
         if (p->nfields > 1)
-            qsort(s->columns, p->nfields, sizeof *s->columns, by_key);
+            qsort(s->columns, p->nfields, sizeof *s->columns, compare_columns);
         kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     }
     for (uint32_t i = 0; i < p->nfields; i++)
@@ -244,7 +246,7 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
     s->is_single |= kap_node_is_replaying(n);
     sort_fields(s, p);
     struct kap_point q = kap_point_with(p, &s->fields);
-    struct target *t = target_of(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
+    struct target *t = get_target(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
     q.name = s->name ? s->name : p->name;
     if (s->cfg->tags.n) {
         kap_tag_buf_copy(&s->tags, p->tags);
@@ -267,45 +269,45 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
     return t;
 }
 
-static void written(struct kap_node *n, struct state *s, struct target *t)
+static void flush_or_set_timers(struct kap_node *n, struct state *s, struct target *t)
 {
     const struct kap_services *services = kap_node_services(n);
-    if (t->handed + t->n >= s->cfg->buffer) {
-        hand_over(n, s, t, false);
-    } else if (t->n && !services->hurries) {
-        if (!s->timer)
+    if (t->submitted + t->n >= s->cfg->buffer) {
+        submit_lines(n, s, t, false);
+    } else if (t->n && !services->is_fast_forward) {
+        if (!s->is_flush_timer_set)
             kap_node_set_timer(n, FLUSH_TIMER, kap_node_now(n) + s->cfg->flush_interval_ns);
-        if (!s->keep_timer && services->influxdb_keeps && s->cfg->flush_interval_ns > KEEP_NS)
-            kap_node_set_timer(n, KEEP_TIMER, kap_node_now(n) + KEEP_NS);
-        s->timer = s->keep_timer = true;
+        if (!s->is_part_timer_set && services->influxdb_keeps_parts && s->cfg->flush_interval_ns > PART_DELAY_NS)
+            kap_node_set_timer(n, PART_TIMER, kap_node_now(n) + PART_DELAY_NS);
+        s->is_flush_timer_set = s->is_part_timer_set = true;
     }
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    written(n, s, write_point(n, s, p));
+    flush_or_set_timers(n, s, write_point(n, s, p));
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     write_point(n, state, p);
 }
 
 /* A batch is not cut: the size is looked at when it is whole. */
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
     for (size_t i = 0; i < s->ntargets; i++)
-        written(n, s, &s->targets[i]);
+        flush_or_set_timers(n, s, &s->targets[i]);
 }
 
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
-    hand_over_all(n, state, false);
+    submit_all_lines(n, state, false);
 }
 
-static void init(void *config)
+static void init_config(void *config)
 {
     struct config *c = config;
     c->buffer = 1000;
@@ -354,13 +356,13 @@ static const struct kap_node_run run = {
     .state_size = sizeof(struct state),
     .open = open_out,
     .close = close_out,
-    .point = point,
-    .batch_point = batch_point,
-    .end = end,
-    .finish = finish,
-    .timer = timer,
-    .wake = wake,
-    .prepare = prepare_saving,
+    .point = on_point,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .finish = on_finish,
+    .timer = on_timer,
+    .wake = on_wake,
+    .prepare_save = prepare_saving,
     .counters = counters,
 };
 
@@ -391,7 +393,7 @@ const struct kap_node_type kap_node_influxdb_out = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_NONE,
     .config_size = sizeof(struct config),
-    .init = init,
+    .init = init_config,
     .props = props,
     .precheck = precheck,
     .no_children = true,

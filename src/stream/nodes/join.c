@@ -5,7 +5,7 @@
 /* 1 did not say what parents have to do with a group, 2 how far time had come, 3 which finer ones had met a coarser one */
 enum { SNAPSHOT_VERSION = 4 };
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
@@ -33,20 +33,20 @@ static enum kap_status open_join(struct kap_node *n, void *state, struct kap_err
     s->nparents = kap_node_graph(n)->nparents;
     s->stream_name = s->cfg->stream_name.n ? kap_sym(s->cfg->stream_name) : NULL;
     s->on_groups = kap_map_new();
-    s->reported = KAP_ARRAY(bool, s->nparents);
-    s->coming = KAP_ARRAY(struct kap_batch, s->nparents);
+    s->has_reported = KAP_ARRAY(bool, s->nparents);
+    s->arriving = KAP_ARRAY(struct kap_batch, s->nparents);
     s->names = KAP_ARRAY(struct names, s->nparents);
     s->columns = s->fill == FILL_NONE ? NULL : join_columns_new(s->nparents);
     s->near = KAP_ARRAY(struct set *, s->nparents);
-    s->passed_ns = KAP_ARRAY(int64_t, s->nparents);
+    s->progress_ns = KAP_ARRAY(int64_t, s->nparents);
     for (size_t i = 0; i < s->nparents; i++)
-        s->passed_ns[i] = JOIN_NEVER;
-    s->idle_ns = kap_idle_ns(kap_node_graph(n), s->cfg->idle_ns);
+        s->progress_ns[i] = JOIN_NEVER;
+    s->idle_ns = kap_parent_idle_limit_ns(kap_node_graph(n), s->cfg->idle_ns);
     s->rounded_ns = kap_time_round(0, s->cfg->tolerance_ns);
     s->on = KAP_ARRAY(const struct kap_sym *, s->cfg->on.n + 1);
     for (size_t i = 0; i < s->cfg->on.n; i++)
         s->on[i] = kap_sym(s->cfg->on.v[i]);
-    qsort(s->on, s->cfg->on.n, sizeof *s->on, by_name);
+    qsort(s->on, s->cfg->on.n, sizeof *s->on, compare_names);
     return KAP_OK;
 }
 
@@ -58,15 +58,15 @@ static void close_join(struct kap_node *n, void *state)
         join_on_free(n, s, o);
     kap_map_free(s->on_groups);
     for (size_t i = 0; i < s->nparents; i++) {
-        kap_batch_clear(kap_node_groups(n), &s->coming[i]);
+        kap_batch_clear(kap_node_groups(n), &s->arriving[i]);
         kap_free(s->names[i].v);
     }
     kap_free(s->names);
     join_columns_free(n, s->columns);
     kap_free(s->near);
-    kap_free(s->passed_ns);
-    kap_free(s->coming);
-    kap_free(s->reported);
+    kap_free(s->progress_ns);
+    kap_free(s->arriving);
+    kap_free(s->has_reported);
     kap_free(s->on);
     kap_field_buf_done(&s->fields);
 }
@@ -75,14 +75,14 @@ static void group_open(struct kap_node *n, void *state, void *gs, struct kap_gro
 {
     const struct state *s = state;
     struct group *g = gs;
-    g->head_ns = KAP_ARRAY(int64_t, s->nparents);
-    g->seen_ns = s->cfg->tolerance_ns ? KAP_ARRAY(int64_t, s->nparents) : NULL;
+    g->latest_ns = KAP_ARRAY(int64_t, s->nparents);
+    g->latest_exact_ns = s->cfg->tolerance_ns ? KAP_ARRAY(int64_t, s->nparents) : NULL;
     g->stays = KAP_ARRAY(uint8_t, s->nparents);
     g->columns = s->columns ? KAP_ARRAY(uint16_t, s->nparents) : NULL;
     for (size_t i = 0; i < s->nparents; i++)
-        g->head_ns[i] = JOIN_NEVER;
-    for (size_t i = 0; g->seen_ns && i < s->nparents; i++)
-        g->seen_ns[i] = JOIN_NEVER;
+        g->latest_ns[i] = JOIN_NEVER;
+    for (size_t i = 0; g->latest_exact_ns && i < s->nparents; i++)
+        g->latest_exact_ns[i] = JOIN_NEVER;
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -94,17 +94,17 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     for (size_t i = 0; g->columns && i < s->nparents; i++)
         join_columns_release(n, s->columns, i, &g->columns[i]);
     join_set_free(n, state, g->spare);
-    kap_free(g->head_ns);
-    kap_free(g->seen_ns);
+    kap_free(g->latest_ns);
+    kap_free(g->latest_exact_ns);
     kap_free(g->stays);
     kap_free(g->columns);
 }
 
 /* ---- messages ---- */
 
-static void take(struct kap_node *n, struct state *s, struct group *g, int in, struct kap_message m)
+static void accept_message(struct kap_node *n, struct state *s, struct group *g, int in, struct kap_message m)
 {
-    g->stays[in] = KAP_STAY_HERE;
+    g->stays[in] = KAP_GROUP_ACTIVE;
     if (s->cfg->on.n)
         join_on_match(n, s, (size_t)in, m);
     else
@@ -112,7 +112,8 @@ static void take(struct kap_node *n, struct state *s, struct group *g, int in, s
 }
 
 /* The point is all that the oldest set lacks, so it need not be kept. */
-static void finish_set(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p, size_t in)
+static void complete_oldest_set(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
+                                size_t in)
 {
     struct set *set = g->first;
     set->v[in] = (struct kap_message){ .kind = KAP_MESSAGE_POINT, .point = (struct kap_point *)(uintptr_t)p };
@@ -121,74 +122,74 @@ static void finish_set(struct kap_node *n, struct state *s, struct group *g, con
     join_set_emit(n, s, g, set);
     set->v[in].kind = KAP_MESSAGE_NONE;
     join_set_pop(n, s, g);
-    join_release(n, s, g, false);
+    join_release_sets(n, s, g, false);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     if (s->cfg->on.n) {
-        take(n, s, g, in, kap_message_point(n, p));
+        accept_message(n, s, g, in, kap_message_point(n, p));
         return;
     }
     const int64_t t_ns = join_round(s, p->time_ns);
     const struct set *set = g->first;
-    g->stays[in] = KAP_STAY_HERE;
+    g->stays[in] = KAP_GROUP_ACTIVE;
     if (set && set->time_ns == t_ns && set->size + 1 == s->nparents && set->v[in].kind == KAP_MESSAGE_NONE) {
-        join_set_came(s, g, (size_t)in, p->time_ns);
-        finish_set(n, s, g, p, (size_t)in);
+        join_note_time(s, g, (size_t)in, p->time_ns);
+        complete_oldest_set(n, s, g, p, (size_t)in);
     } else {
         join_collect(n, s, g, (size_t)in, t_ns, kap_message_point(n, p));
     }
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
-    kap_batch_clear(kap_node_groups(n), &s->coming[in]);
-    s->coming[in].begin = *b;
+    kap_batch_clear(kap_node_groups(n), &s->arriving[in]);
+    s->arriving[in].begin = *b;
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    kap_batch_add(&((struct state *)state)->coming[in], p);
+    kap_batch_add(&((struct state *)state)->arriving[in], p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
-    kap_batch_sort(&s->coming[in]);
-    take(n, s, gs, in, kap_message_batch(n, &s->coming[in]));
+    kap_batch_sort(&s->arriving[in]);
+    accept_message(n, s, gs, in, kap_message_batch(n, &s->arriving[in]));
 }
 
-static void pass_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_progress *p, size_t src,
-                       int64_t t_ns)
+static void advance_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_progress *p,
+                          size_t src, int64_t t_ns)
 {
     if (s->cfg->on.n) {
-        struct kap_group *on = join_on_group(n, s, p->group, p->group->dims->name);
+        struct kap_group *on = join_on_get_group(n, s, p->group, p->group->dims->name);
         struct on_group *o = kap_map_get(s->on_groups, kap_strn((const char *)&on, sizeof on));
         if (o)
-            join_on_pass(n, s, o, src, t_ns);
+            join_on_advance(n, s, o, src, t_ns);
         kap_group_unref(kap_node_groups(n), on);
     }
-    if (!g || g->head_ns[src] >= t_ns)
+    if (!g || g->latest_ns[src] >= t_ns)
         return;
-    join_set_came(s, g, src, p->time_ns);
-    join_release(n, s, g, false);
+    join_note_time(s, g, src, p->time_ns);
+    join_release_sets(n, s, g, false);
 }
 
 /* The time that all sides have reached in the group, except idle ones; values close to others have been emitted.
  * JOIN_NEVER: an inner join still waits for a side to begin. */
-static int64_t reached(const struct state *s, const struct group *g, const struct on_group *o)
+static int64_t compute_reached_time(const struct state *s, const struct group *g, const struct on_group *o)
 {
-    int64_t reached_ns = join_near_time(s, g), idle_ns = JOIN_NEVER;
-    if (__builtin_sub_overflow(join_latest(s, g), s->idle_ns, &idle_ns))
+    int64_t reached_ns = join_find_near_wait(s, g), idle_ns = JOIN_NEVER;
+    if (__builtin_sub_overflow(join_find_latest_time(s, g), s->idle_ns, &idle_ns))
         idle_ns = JOIN_NEVER;
     for (size_t i = 0; i < s->nparents; i++) {
-        int64_t head_ns = KAP_MAX(g->head_ns[i], s->passed_ns[i]);
+        int64_t head_ns = KAP_MAX(g->latest_ns[i], s->progress_ns[i]);
         if (o)
-            head_ns = KAP_MAX(head_ns, o->low_ns[i]);
+            head_ns = KAP_MAX(head_ns, o->latest_ns[i]);
         if (head_ns != JOIN_NEVER || s->fill != FILL_NONE)
             head_ns = KAP_MAX(head_ns, idle_ns);
         reached_ns = KAP_MIN(reached_ns, head_ns);
@@ -197,20 +198,20 @@ static int64_t reached(const struct state *s, const struct group *g, const struc
 }
 
 /* It is passed on when it is true for all sides. */
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     struct kap_groups *groups = kap_node_groups(n);
     const int64_t t_ns = kap_time_round(b->time_ns, s->cfg->tolerance_ns);
-    struct kap_group *on = s->cfg->on.n ? join_on_group(n, s, b->group, b->group->dims->name) : NULL;
+    struct kap_group *on = s->cfg->on.n ? join_on_get_group(n, s, b->group, b->group->dims->name) : NULL;
     struct on_group *o = on ? kap_map_get(s->on_groups, kap_strn((const char *)&on, sizeof on)) : NULL;
-    const int64_t before_ns = reached(s, g, o);
+    const int64_t before_ns = compute_reached_time(s, g, o);
     if (o)
-        join_on_pass(n, s, o, (size_t)in, t_ns);
-    join_set_came(s, g, (size_t)in, b->time_ns);
-    join_release(n, s, g, false);
-    const int64_t now_ns = reached(s, g, o);
+        join_on_advance(n, s, o, (size_t)in, t_ns);
+    join_note_time(s, g, (size_t)in, b->time_ns);
+    join_release_sets(n, s, g, false);
+    const int64_t now_ns = compute_reached_time(s, g, o);
     if (now_ns > before_ns && on != b->group) { /* nothing comes out for the coarser group */
         struct kap_group *below = kap_group_renamed(n, b->group, s->stream_name);
         kap_emit_barrier(n, &(struct kap_barrier){ KAP_MIN(now_ns, b->time_ns), below });
@@ -220,77 +221,77 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
         kap_group_unref(groups, on);
 }
 
-static void pass_all_groups(struct kap_node *n, struct state *s, size_t src, int64_t t_ns)
+static void advance_all_groups(struct kap_node *n, struct state *s, size_t src, int64_t t_ns)
 {
-    s->passed_ns[src] = t_ns;
+    s->progress_ns[src] = t_ns;
     void *o;
     for (size_t i = 0; kap_map_next(s->on_groups, &i, NULL, &o);)
-        join_on_pass(n, s, o, src, t_ns);
+        join_on_advance(n, s, o, src, t_ns);
     void *v;
     struct kap_group *kg;
     for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &v);)
         if (((struct group *)v)->first)
-            join_release(n, s, kap_node_group_state(n, kg), false);
+            join_release_sets(n, s, kap_node_group_state(n, kg), false);
 }
 
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct state *s = state;
     struct kap_progress out = *p;
     const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
     if (p->group)
-        pass_group(n, s, gs, p, (size_t)in, t_ns);
-    else if (s->passed_ns[in] < t_ns)
-        pass_all_groups(n, s, (size_t)in, t_ns);
+        advance_group(n, s, gs, p, (size_t)in, t_ns);
+    else if (s->progress_ns[in] < t_ns)
+        advance_all_groups(n, s, (size_t)in, t_ns);
     if (!kap_node_progress_wanted(n))
         return;
     for (size_t i = 0; i < s->nparents; i++) {
-        const int64_t head_ns = gs ? ((struct group *)gs)->head_ns[i] : JOIN_NEVER;
-        out.time_ns = KAP_MIN(out.time_ns, KAP_MAX(head_ns, s->passed_ns[i]));
+        const int64_t head_ns = gs ? ((struct group *)gs)->latest_ns[i] : JOIN_NEVER;
+        out.time_ns = KAP_MIN(out.time_ns, KAP_MAX(head_ns, s->progress_ns[i]));
     }
     if (out.time_ns == JOIN_NEVER)
         return;
     void *g;
     if (gs)
-        out.time_ns = KAP_MIN(out.time_ns, join_near_time(s, gs));
+        out.time_ns = KAP_MIN(out.time_ns, join_find_near_wait(s, gs));
     for (uint32_t i = 0; !p->group && s->cfg->tolerance_ns && kap_node_next_group(n, &i, NULL, &g);)
-        out.time_ns = KAP_MIN(out.time_ns, join_near_time(s, g));
+        out.time_ns = KAP_MIN(out.time_ns, join_find_near_wait(s, g));
     if (p->group)
         out.group = kap_group_renamed(n, p->group, s->stream_name);
     kap_emit_progress(n, &out);
     kap_group_unref(kap_node_groups(n), out.group);
 }
 
-static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
+static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     struct state *s = state;
     struct group *g = gs;
     if (g && !s->cfg->delete_all) {
-        g->stays[in] = KAP_STAY_OVER;
-        if (!kap_group_ended(n, g->stays, kg)) {
-            g->head_ns[in] = INT64_MAX; /* this side is no longer waited for */
-            join_release(n, s, g, false);
+        g->stays[in] = KAP_GROUP_ENDED;
+        if (!kap_group_has_ended(n, g->stays, kg)) {
+            g->latest_ns[in] = INT64_MAX; /* this side is no longer waited for */
+            join_release_sets(n, s, g, false);
             return false;
         }
     }
     if (s->cfg->on.n)
-        join_on_end(n, s, kg);
+        join_on_end_group(n, s, kg);
     if (g)
-        join_release(n, s, g, true);
+        join_release_sets(n, s, g, true);
     struct kap_group *below = kap_group_renamed(n, kg, s->stream_name);
     kap_emit_delete_group(n, below);
     kap_group_unref(kap_node_groups(n), below);
     return true;
 }
 
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
-    if (++s->finished < s->nparents)
+    if (++s->nfinished < s->nparents)
         return;
     void *g;
     for (uint32_t i = 0; kap_node_next_group(n, &i, NULL, &g);)
-        join_release(n, s, g, true);
+        join_release_sets(n, s, g, true);
 }
 
 /* ---- snapshots ---- */
@@ -298,21 +299,21 @@ static void finish(struct kap_node *n, void *state, int in)
 /* The latest time of a parent is saved as it came, and not rounded, so that a restored join decides the same. Members of earlier
  * releases compare the saved time with rounded times R. They do the same for all times in (R - tolerance, R], so all times that round
  * to R are moved there. */
-static int64_t shift_of(const struct state *s)
+static int64_t get_snapshot_shift(const struct state *s)
 {
     return s->cfg->tolerance_ns ? (s->cfg->tolerance_ns + 1) / 2 - 1 : 0;
 }
 
-static int64_t saved_time(const struct state *s, const struct group *g, size_t src)
+static int64_t encode_parent_time(const struct state *s, const struct group *g, size_t src)
 {
-    int64_t time_ns = g->head_ns[src];
-    if (g->seen_ns && time_ns != JOIN_NEVER && time_ns != INT64_MAX &&
-        __builtin_sub_overflow(g->seen_ns[src], shift_of(s), &time_ns))
-        time_ns = g->head_ns[src];
+    int64_t time_ns = g->latest_ns[src];
+    if (g->latest_exact_ns && time_ns != JOIN_NEVER && time_ns != INT64_MAX &&
+        __builtin_sub_overflow(g->latest_exact_ns[src], get_snapshot_shift(s), &time_ns))
+        time_ns = g->latest_ns[src];
     return time_ns;
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
@@ -323,7 +324,7 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
     }
     const struct group *g = gs;
     for (size_t i = 0; i < s->nparents; i++) {
-        kap_snap_i64(&w, saved_time(s, g, i));
+        kap_snap_i64(&w, encode_parent_time(s, g, i));
         kap_snap_byte(&w, g->stays[i]);
     }
     size_t values = 0;
@@ -339,16 +340,17 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg
             }
 }
 
-static void load_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
+static void decode_parent_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
-    if (time_ns == JOIN_NEVER || time_ns == INT64_MAX || __builtin_add_overflow(time_ns, shift_of(s), &time_ns))
-        g->head_ns[src] = time_ns;
+    if (time_ns == JOIN_NEVER || time_ns == INT64_MAX ||
+        __builtin_add_overflow(time_ns, get_snapshot_shift(s), &time_ns))
+        g->latest_ns[src] = time_ns;
     else
-        join_set_came(s, g, src, time_ns);
+        join_note_time(s, g, src, time_ns);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct state *s = state;
     if (!data.n)
@@ -363,20 +365,20 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     }
     struct group *g = gs;
     for (size_t i = 0; i < s->nparents; i++) {
-        load_time(s, g, i, kap_snap_get_i64(&r));
-        g->stays[i] = r.version > 1                 ? kap_snap_get_byte(&r)
-                      : g->head_ns[i] == JOIN_NEVER ? KAP_STAY_NONE
-                                                    : KAP_STAY_HERE;
+        decode_parent_time(s, g, i, kap_snap_get_i64(&r));
+        g->stays[i] = r.version > 1                   ? kap_snap_get_byte(&r)
+                      : g->latest_ns[i] == JOIN_NEVER ? KAP_GROUP_UNSEEN
+                                                      : KAP_GROUP_ACTIVE;
     }
     join_columns_load_group(n, s->columns, kg, g, g->stays);
     for (size_t i = 0; i < s->nparents; i++)
         g->stays[i] &= (1 << JOIN_STAY_BITS) - 1;
     struct queue values = { 0 };
-    join_load_values(&r, n, s, &values);
+    join_load_queue(&r, n, s, &values);
     for (size_t i = 0; i < values.n; i++) {
         const size_t src = (size_t)values.v[i].src;
-        s->held_bytes -= (int64_t)values.v[i].m.bytes; /* the set has it from here on */
-        join_set_put(s, join_set_find(n, s, g, queued_time(s, &values.v[i]), src), src, values.v[i].m);
+        s->buffered_bytes -= (int64_t)values.v[i].m.bytes; /* the set has it from here on */
+        join_set_put(s, join_set_find(n, s, g, join_queued_time(s, &values.v[i]), src), src, values.v[i].m);
     }
     kap_free(values.v);
     return kap_snap_end(&r, err);
@@ -384,13 +386,13 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
 
 /* ---- definition ---- */
 
-static void init(void *config)
+static void init_config(void *config)
 {
     ((struct config *)config)->delimiter = KAP_STR(".");
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     return kap_link_nodes(node, args, nargs, err);
 }
@@ -412,7 +414,7 @@ static bool contains(struct kap_str s, struct kap_str part)
     return part.n == 0 || memmem(s.p, s.n, part.p, part.n) != NULL;
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->as.n == 0)
@@ -466,23 +468,23 @@ static const struct kap_prop props[] = {
 };
 
 static const struct kap_node_run run = {
-    .holds = "the other side has not come yet",
+    .wait_reason = "the other side has not come yet",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_join,
     .close = close_join,
     .group_open = group_open,
     .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .barrier = barrier,
-    .progress = progress,
-    .delete_group = delete_group,
-    .finish = finish,
-    .save = save,
-    .load = load,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .progress = on_progress,
+    .delete_group = on_delete_group,
+    .finish = on_finish,
+    .save = save_state,
+    .load = load_state,
 };
 
 const struct kap_node_type kap_node_join = {
@@ -493,9 +495,9 @@ const struct kap_node_type kap_node_join = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .init = init,
-    .args = args,
+    .init = init_config,
+    .args = parse_args,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

@@ -12,54 +12,54 @@ struct list {
 
 struct join_columns {
     size_t nparents;
-    struct kap_map *loaded; /* kap_group pointer -> struct loaded; NULL: none */
+    struct kap_map *loaded; /* kap_group pointer -> struct loaded_group; NULL: none */
     struct lists {          /* of a parent */
         struct list *v;
         size_t n, cap;
-    } of[];
+    } by_parent[];
 };
 
 struct join_columns *join_columns_new(size_t nparents)
 {
-    struct join_columns *c = kap_calloc(1, sizeof *c + nparents * sizeof *c->of);
+    struct join_columns *c = kap_calloc(1, sizeof *c + nparents * sizeof *c->by_parent);
     c->nparents = nparents;
     return c;
 }
 
-static void charge(struct kap_node *n, const struct list *l, int sign)
+static void charge_list(struct kap_node *n, const struct list *l, int sign)
 {
     kap_node_charge(n, sign * (int64_t)(l->cap * sizeof *l->v));
 }
 
 static void free_list(struct kap_node *n, struct list *l)
 {
-    charge(n, l, -1);
+    charge_list(n, l, -1);
     kap_free(l->v);
     *l = (struct list){ 0 };
 }
 
 void join_columns_release(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number)
 {
-    if (*number && --c->of[parent].v[*number - 1].users == 0)
-        free_list(n, &c->of[parent].v[*number - 1]);
+    if (*number && --c->by_parent[parent].v[*number - 1].users == 0)
+        free_list(n, &c->by_parent[parent].v[*number - 1]);
     *number = 0;
 }
 
 const struct join_column *join_columns_get(const struct join_columns *c, size_t parent, uint16_t number, size_t *n)
 {
-    *n = number ? c->of[parent].v[number - 1].n : 0;
-    return number ? c->of[parent].v[number - 1].v : NULL;
+    *n = number ? c->by_parent[parent].v[number - 1].n : 0;
+    return number ? c->by_parent[parent].v[number - 1].v : NULL;
 }
 
 /* ---- what a point adds ---- */
 
 /* A field that is a float at times is one: integers are what some clients make of 5.0. */
-static enum kap_type type_with(enum kap_type old, enum kap_type type)
+static enum kap_type merge_type(enum kap_type old, enum kap_type type)
 {
     return type == KAP_MISSING || (type == KAP_INT && old == KAP_FLOAT) ? old : type;
 }
 
-static struct join_column *find(const struct list *l, const struct kap_field *f, size_t likely)
+static struct join_column *find_column(const struct list *l, const struct kap_field *f, size_t likely)
 {
     if (likely < l->n && l->v[likely].field == f->key)
         return &l->v[likely];
@@ -69,25 +69,25 @@ static struct join_column *find(const struct list *l, const struct kap_field *f,
     return NULL;
 }
 
-static bool has_all(const struct list *l, const struct kap_point *p)
+static bool covers_point(const struct list *l, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->nfields; i++) {
-        const struct join_column *c = find(l, &p->fields[i], i);
-        if (c ? type_with(c->type, p->fields[i].v.type) != c->type : p->fields[i].v.type != KAP_MISSING)
+        const struct join_column *c = find_column(l, &p->fields[i], i);
+        if (c ? merge_type(c->type, p->fields[i].v.type) != c->type : p->fields[i].v.type != KAP_MISSING)
             return false;
     }
     return true;
 }
 
-static struct list with_point(const struct list *l, const struct kap_point *p)
+static struct list extend_list(const struct list *l, const struct kap_point *p)
 {
     struct list all = { KAP_ARRAY(struct join_column, l->n + p->nfields), .n = l->n, .cap = l->n + p->nfields };
     if (l->n)
         memcpy(all.v, l->v, l->n * sizeof *l->v);
     for (uint32_t i = 0; i < p->nfields; i++) {
-        struct join_column *c = find(&all, &p->fields[i], i);
+        struct join_column *c = find_column(&all, &p->fields[i], i);
         if (c)
-            c->type = type_with(c->type, p->fields[i].v.type);
+            c->type = merge_type(c->type, p->fields[i].v.type);
         else if (p->fields[i].v.type != KAP_MISSING)
             all.v[all.n++] = (struct join_column){ p->fields[i].key, p->fields[i].v.type };
     }
@@ -103,34 +103,34 @@ static bool is_same(const struct list *a, const struct list *b)
 }
 
 /* The number of a list with the same columns, or of this one, which is added; 0: there are too many. */
-static uint16_t number_of(struct kap_node *n, struct lists *of, struct list all)
+static uint16_t intern_list(struct kap_node *n, struct lists *lists, struct list all)
 {
-    size_t free_one = of->n;
-    for (size_t i = 0; i < of->n; i++)
-        if (!of->v[i].v) {
-            free_one = KAP_MIN(free_one, i);
-        } else if (is_same(&of->v[i], &all)) {
+    size_t free_index = lists->n;
+    for (size_t i = 0; i < lists->n; i++)
+        if (!lists->v[i].v) {
+            free_index = KAP_MIN(free_index, i);
+        } else if (is_same(&lists->v[i], &all)) {
             kap_free(all.v);
             return (uint16_t)(i + 1);
         }
-    if (all.n == 0 || free_one == UINT16_MAX) {
+    if (all.n == 0 || free_index == UINT16_MAX) {
         kap_free(all.v);
         return 0;
     }
-    if (free_one == of->n) {
-        KAP_GROW(of->v, of->cap, of->n + 1);
-        of->n++;
+    if (free_index == lists->n) {
+        KAP_GROW(lists->v, lists->cap, lists->n + 1);
+        lists->n++;
     }
-    of->v[free_one] = all;
-    charge(n, &all, 1);
-    return (uint16_t)(free_one + 1);
+    lists->v[free_index] = all;
+    charge_list(n, &all, 1);
+    return (uint16_t)(free_index + 1);
 }
 
-static void use(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number, uint16_t with)
+static void switch_list(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number, uint16_t with)
 {
     if (!with)
         return;
-    c->of[parent].v[with - 1].users++;
+    c->by_parent[parent].v[with - 1].users++;
     join_columns_release(n, c, parent, number);
     *number = with;
 }
@@ -139,31 +139,31 @@ void join_columns_add(struct kap_node *n, struct join_columns *c, size_t parent,
                       const struct kap_point *p)
 {
     static const struct list none = { 0 };
-    struct lists *of = &c->of[parent];
-    const struct list *l = *number ? &of->v[*number - 1] : &none;
-    if (!has_all(l, p))
-        use(n, c, parent, number, number_of(n, of, with_point(l, p)));
+    struct lists *lists = &c->by_parent[parent];
+    const struct list *l = *number ? &lists->v[*number - 1] : &none;
+    if (!covers_point(l, p))
+        switch_list(n, c, parent, number, intern_list(n, lists, extend_list(l, p)));
 }
 
 /* ---- snapshots ---- */
 
 /* Each list is a point that waits in a group of this measurement. Servers that do not know of it keep it as any other, and no
  * point ever meets it. The last field of the point has the groups that use the list. Earlier versions had no such field: the
- * numbers of lists were in the upper bits of the bytes that have enum kap_stay. */
+ * numbers of lists were in the upper bits of the bytes that have enum kap_group_status. */
 #define COLUMNS_GROUP "\1columns"
 #define USERS_FIELD "\1groups"
 
-struct loaded { /* the lists of a group that is not loaded yet, which count as used */
+struct loaded_group { /* the lists of a group that is not loaded yet, which count as used */
     struct kap_group *group;
     uint16_t numbers[]; /* by parent */
 };
 
-static struct kap_str key_of(struct kap_group *const *g)
+static struct kap_str make_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof *g);
 }
 
-static void free_loaded(struct kap_node *n, struct join_columns *c, struct loaded *l)
+static void free_loaded(struct kap_node *n, struct join_columns *c, struct loaded_group *l)
 {
     for (size_t i = 0; i < c->nparents; i++)
         join_columns_release(n, c, i, &l->numbers[i]);
@@ -180,18 +180,18 @@ void join_columns_free(struct kap_node *n, struct join_columns *c)
         free_loaded(n, c, l);
     kap_map_free(c->loaded);
     for (size_t i = 0; i < c->nparents; i++) {
-        for (size_t k = 0; k < c->of[i].n; k++)
-            free_list(n, &c->of[i].v[k]);
-        kap_free(c->of[i].v);
+        for (size_t k = 0; k < c->by_parent[i].n; k++)
+            free_list(n, &c->by_parent[i].v[k]);
+        kap_free(c->by_parent[i].v);
     }
     kap_free(c);
 }
 
-size_t join_columns_groups(const struct join_columns *c)
+size_t join_columns_count_groups(const struct join_columns *c)
 {
     for (size_t i = 0; c && i < c->nparents; i++)
-        for (size_t k = 0; k < c->of[i].n; k++)
-            if (c->of[i].v[k].users)
+        for (size_t k = 0; k < c->by_parent[i].n; k++)
+            if (c->by_parent[i].v[k].users)
                 return 1;
     return 0;
 }
@@ -217,9 +217,9 @@ static void save_list(struct kap_snap *w, size_t parent, const struct list *l, s
 }
 
 /* The groups that use each list of a parent, in the order of the lists. */
-static struct kap_buf *users_of(struct kap_node *n, const struct join_columns *c, size_t parent)
+static struct kap_buf *encode_users(struct kap_node *n, const struct join_columns *c, size_t parent)
 {
-    struct kap_buf *users = KAP_ARRAY(struct kap_buf, c->of[parent].n + 1);
+    struct kap_buf *users = KAP_ARRAY(struct kap_buf, c->by_parent[parent].n + 1);
     struct kap_group *kg;
     void *g;
     for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &g);) {
@@ -238,10 +238,10 @@ static struct kap_buf *users_of(struct kap_node *n, const struct join_columns *c
 static void save_lists(struct kap_node *n, const struct join_columns *c, size_t parent, struct kap_group *g,
                        struct kap_snap *w)
 {
-    struct kap_buf *users = users_of(n, c, parent);
-    for (size_t k = 0; k < c->of[parent].n; k++) {
-        if (c->of[parent].v[k].users)
-            save_list(w, parent, &c->of[parent].v[k], kap_buf_str(&users[k]), g);
+    struct kap_buf *users = encode_users(n, c, parent);
+    for (size_t k = 0; k < c->by_parent[parent].n; k++) {
+        if (c->by_parent[parent].v[k].users)
+            save_list(w, parent, &c->by_parent[parent].v[k], kap_buf_str(&users[k]), g);
         kap_buf_done(&users[k]);
     }
     kap_free(users);
@@ -255,8 +255,8 @@ void join_columns_save(struct kap_node *n, const struct join_columns *c, struct 
     kap_snap_group(w, g);
     for (size_t i = 0; i < c->nparents; i++) {
         kap_snap_i64(w, JOIN_NEVER);
-        for (size_t k = 0; k < c->of[i].n; k++)
-            lists += c->of[i].v[k].users != 0;
+        for (size_t k = 0; k < c->by_parent[i].n; k++)
+            lists += c->by_parent[i].v[k].users != 0;
     }
     kap_snap_u64(w, lists);
     for (size_t i = 0; i < c->nparents; i++)
@@ -265,16 +265,16 @@ void join_columns_save(struct kap_node *n, const struct join_columns *c, struct 
     kap_group_unref(kap_node_groups(n), g);
 }
 
-static struct loaded *loaded_of(struct join_columns *c, struct kap_group *g)
+static struct loaded_group *get_loaded_group(struct join_columns *c, struct kap_group *g)
 {
     if (!c->loaded)
         c->loaded = kap_map_new();
-    struct loaded *l = kap_map_get(c->loaded, key_of(&g));
+    struct loaded_group *l = kap_map_get(c->loaded, make_key(&g));
     if (l)
         return l;
     l = kap_calloc(1, sizeof *l + c->nparents * sizeof *l->numbers);
     l->group = kap_group_ref(g);
-    kap_map_put(c->loaded, key_of(&g), l);
+    kap_map_put(c->loaded, make_key(&g), l);
     return l;
 }
 
@@ -287,14 +287,14 @@ static void load_list(struct kap_node *n, struct join_columns *c, size_t parent,
     struct kap_snap r;
     struct kap_error err;
     p.nfields -= has_users;
-    const uint16_t number = number_of(n, &c->of[parent], with_point(&none, &p));
+    const uint16_t number = intern_list(n, &c->by_parent[parent], extend_list(&none, &p));
     if (!has_users || !number || kap_snap_reader(&r, last->v.s, 1, &err) != KAP_OK)
         return;
     while (r.in.n && !r.bad) {
         struct kap_group *g = kap_snap_get_group(&r, kap_node_groups(n));
         if (!g)
             return;
-        use(n, c, parent, &loaded_of(c, g)->numbers[parent], number);
+        switch_list(n, c, parent, &get_loaded_group(c, g)->numbers[parent], number);
         kap_group_unref(kap_node_groups(n), g);
     }
 }
@@ -312,11 +312,11 @@ bool join_columns_load(struct kap_node *n, struct join_columns *c, const struct 
 void join_columns_load_group(struct kap_node *n, struct join_columns *c, struct kap_group *kg, struct group *g,
                              const uint8_t *stays)
 {
-    struct loaded *l = c && c->loaded ? kap_map_del(c->loaded, key_of(&kg)) : NULL;
+    struct loaded_group *l = c && c->loaded ? kap_map_del(c->loaded, make_key(&kg)) : NULL;
     for (size_t i = 0; c && i < c->nparents; i++) {
         const unsigned number = l ? l->numbers[i] : stays[i] >> JOIN_STAY_BITS;
-        if (number <= c->of[i].n && (!number || c->of[i].v[number - 1].v))
-            use(n, c, i, &g->columns[i], (uint16_t)number);
+        if (number <= c->by_parent[i].n && (!number || c->by_parent[i].v[number - 1].v))
+            switch_list(n, c, i, &g->columns[i], (uint16_t)number);
     }
     if (l)
         free_loaded(n, c, l);

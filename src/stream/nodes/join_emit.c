@@ -6,7 +6,7 @@
 
 /* ---- points ---- */
 
-static const struct kap_sym *joined_name(struct state *s, size_t parent, const struct kap_sym *field)
+static const struct kap_sym *get_joined_name(struct state *s, size_t parent, const struct kap_sym *field)
 {
     struct names *names = &s->names[parent];
     for (size_t i = 0; i < names->n; i++)
@@ -24,11 +24,11 @@ static const struct kap_sym *joined_name(struct state *s, size_t parent, const s
 static void add_fields(struct state *s, size_t parent, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
-        kap_field_buf_set(&s->fields, joined_name(s, parent, p->fields[i].key), p->fields[i].v);
+        kap_field_buf_set(&s->fields, get_joined_name(s, parent, p->fields[i].key), p->fields[i].v);
 }
 
 /* A number is no value of a text or a boolean, whose columns get nulls. */
-static struct kap_value fill_value(const struct state *s, enum kap_type type)
+static struct kap_value make_fill_value(const struct state *s, enum kap_type type)
 {
     const struct kap_value *v = &s->fill_value;
     if (type == KAP_FLOAT && v->type == KAP_INT)
@@ -45,10 +45,10 @@ static void add_fill(struct state *s, const struct group *g, size_t parent, cons
     size_t n;
     const struct join_column *c = join_columns_get(s->columns, parent, g->columns[parent], &n);
     for (size_t i = 0; i < n; i++)
-        kap_field_buf_set(&s->fields, joined_name(s, parent, c[i].field), fill_value(s, c[i].type));
+        kap_field_buf_set(&s->fields, get_joined_name(s, parent, c[i].field), make_fill_value(s, c[i].type));
     for (uint32_t i = 0; n == 0 && i < like->nfields; i++)
-        kap_field_buf_set(&s->fields, joined_name(s, parent, like->fields[i].key),
-                          fill_value(s, like->fields[i].v.type));
+        kap_field_buf_set(&s->fields, get_joined_name(s, parent, like->fields[i].key),
+                          make_fill_value(s, like->fields[i].v.type));
 }
 
 void join_note_unmatched(struct kap_node *n, size_t points)
@@ -57,7 +57,7 @@ void join_note_unmatched(struct kap_node *n, size_t points)
 }
 
 /* Makes the fields of what comes out of a set of points; false: an inner join drops it. */
-static bool join_fields(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
+static bool build_fields(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {
     if (set->size < s->nparents && s->fill == FILL_NONE) {
         join_note_unmatched(n, set->size);
@@ -77,7 +77,7 @@ static bool join_fields(struct kap_node *n, struct state *s, struct group *g, co
 }
 
 /* Of a parent that has sent nothing before this set, the next one of the group may have something. */
-static void look_ahead(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
+static void learn_columns_ahead(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {
     for (size_t i = 0; g->columns && i < s->nparents; i++)
         for (const struct set *x = set; x && !g->columns[i]; x = x->next) {
@@ -89,8 +89,8 @@ static void look_ahead(struct kap_node *n, struct state *s, struct group *g, con
         }
 }
 
-static struct kap_point joined_point(const struct state *s, int64_t time_ns, const struct kap_sym *name,
-                                     struct kap_group *g)
+static struct kap_point make_joined_point(const struct state *s, int64_t time_ns, const struct kap_sym *name,
+                                          struct kap_group *g)
 {
     return (struct kap_point){
         .time_ns = time_ns,
@@ -121,7 +121,7 @@ static void clear_row(const struct state *s, struct set *row)
 }
 
 /* Fills the row with the next points of the batches that have one time, the earliest; indexes move past them. */
-static bool next_row(const struct state *s, const struct set *set, size_t *index, struct set *row)
+static bool read_next_row(const struct state *s, const struct set *set, size_t *index, struct set *row)
 {
     for (size_t i = 0; i < s->nparents; i++) {
         const struct kap_batch *b = set->v[i].kind == KAP_MESSAGE_BATCH ? set->v[i].batch : NULL;
@@ -145,38 +145,38 @@ static bool next_row(const struct state *s, const struct set *set, size_t *index
     return row->size;
 }
 
-struct batch { /* that comes out */
+struct output_batch { /* that comes out */
     const struct kap_sym *name;
     struct kap_group *group;
 };
 
 static void emit_row(struct kap_node *n, struct state *s, struct group *g, const struct set *row,
-                     const struct batch *out)
+                     const struct output_batch *out)
 {
-    if (row->size == 0 || !join_fields(n, s, g, row))
+    if (row->size == 0 || !build_fields(n, s, g, row))
         return;
-    const struct kap_point q = joined_point(s, row->time_ns, out->name, out->group);
+    const struct kap_point q = make_joined_point(s, row->time_ns, out->name, out->group);
     kap_emit_batch_point(n, &q);
 }
 
 /* All rows are there before those that are near to each other are joined. */
 static void emit_near_rows(struct kap_node *n, struct state *s, struct group *g, const struct set *set, size_t *index,
-                           const struct batch *out)
+                           const struct output_batch *out)
 {
     struct set *first = NULL, **end = &first;
-    for (struct set *row = new_row(n, s); next_row(s, set, index, row); row = new_row(n, s)) {
+    for (struct set *row = new_row(n, s); read_next_row(s, set, index, row); row = new_row(n, s)) {
         *end = row;
         end = &row->next;
     }
     for (struct set *row = first; row; row = row->next) {
         if (row->size && row->size < s->nparents)
-            (void)join_near(s, NULL, row);
+            (void)join_complete_near(s, NULL, row);
         emit_row(n, s, g, row, out);
     }
 }
 
-static void join_batches(struct kap_node *n, struct state *s, struct group *g, const struct set *set,
-                         const struct batch *out)
+static void emit_joined_batch(struct kap_node *n, struct state *s, struct group *g, const struct set *set,
+                              const struct output_batch *out)
 {
     size_t *index = KAP_ARENA_ARRAY(kap_node_scratch(n), size_t, s->nparents);
     const struct kap_batch_begin begin = { .time_ns = set->time_ns, .name = out->name, .group = out->group };
@@ -185,7 +185,7 @@ static void join_batches(struct kap_node *n, struct state *s, struct group *g, c
         emit_near_rows(n, s, g, set, index, out);
     } else {
         struct set *row = new_row(n, s);
-        for (; next_row(s, set, index, row); clear_row(s, row))
+        for (; read_next_row(s, set, index, row); clear_row(s, row))
             emit_row(n, s, g, row, out);
     }
     kap_emit_end(n, &begin);
@@ -198,11 +198,11 @@ void join_set_emit(struct kap_node *n, struct state *s, struct group *g, const s
     const struct kap_message *first = &set->v[set->first];
     const struct kap_sym *name = s->stream_name ? s->stream_name : kap_message_name(first);
     struct kap_group *group = kap_group_renamed(n, kap_message_group(first), name);
-    look_ahead(n, s, g, set);
+    learn_columns_ahead(n, s, g, set);
     if (first->kind == KAP_MESSAGE_BATCH) {
-        join_batches(n, s, g, set, &(struct batch){ name, group });
-    } else if (join_fields(n, s, g, set)) {
-        const struct kap_point q = joined_point(s, set->time_ns, name, group);
+        emit_joined_batch(n, s, g, set, &(struct output_batch){ name, group });
+    } else if (build_fields(n, s, g, set)) {
+        const struct kap_point q = make_joined_point(s, set->time_ns, name, group);
         kap_emit_point(n, &q);
     }
     kap_group_unref(kap_node_groups(n), group);

@@ -28,31 +28,31 @@ static struct set *find_near(const struct state *s, const struct set *set, size_
 static bool is_left_over(const struct state *s, const struct group *g, const struct set *set)
 {
     for (size_t i = 0; i < s->nparents; i++)
-        if (set->v[i].kind == KAP_MESSAGE_NONE && KAP_MAX(g->head_ns[i], s->passed_ns[i]) <= set->time_ns)
+        if (set->v[i].kind == KAP_MESSAGE_NONE && KAP_MAX(g->latest_ns[i], s->progress_ns[i]) <= set->time_ns)
             return false;
     return true;
 }
 
 /* The next value of the parent, which does not round to the time of the set, may be near to what the set has. */
-static bool may_come(const struct state *s, const struct group *g, const struct set *set, size_t src)
+static bool may_near_arrive(const struct state *s, const struct group *g, const struct set *set, size_t src)
 {
     const int64_t half_ns = s->cfg->tolerance_ns / 2;
-    int64_t next_ns = g->head_ns[src] == INT64_MAX ? INT64_MAX : g->seen_ns[src];
-    if (s->passed_ns[src] > INT64_MIN + half_ns) /* that is rounded */
-        next_ns = KAP_MAX(next_ns, s->passed_ns[src] - half_ns);
+    int64_t next_ns = g->latest_ns[src] == INT64_MAX ? INT64_MAX : g->latest_exact_ns[src];
+    if (s->progress_ns[src] > INT64_MIN + half_ns) /* that is rounded */
+        next_ns = KAP_MAX(next_ns, s->progress_ns[src] - half_ns);
     return is_near_all(s, set, 0, KAP_MAX(next_ns, set->time_ns + half_ns));
 }
 
-bool join_near(const struct state *s, const struct group *g, struct set *set)
+bool join_complete_near(const struct state *s, const struct group *g, struct set *set)
 {
-    const bool waits = g && !(join_gives_up(s) && join_is_idle(s, set->time_ns, join_latest(s, g)));
+    const bool waits = g && !(join_skips_idle_parents(s) && join_is_idle(s, set->time_ns, join_find_latest_time(s, g)));
     size_t size = set->size;
     for (size_t i = 0; i < s->nparents; i++) {
         s->near[i] = NULL;
         if (set->v[i].kind != KAP_MESSAGE_NONE)
             continue;
         s->near[i] = find_near(s, set, i);
-        if (waits && (s->near[i] ? !is_left_over(s, g, s->near[i]) : may_come(s, g, set, i)))
+        if (waits && (s->near[i] ? !is_left_over(s, g, s->near[i]) : may_near_arrive(s, g, set, i)))
             return false;
         size += s->near[i] != NULL;
     }

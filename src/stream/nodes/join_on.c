@@ -9,7 +9,7 @@ static void queue_drop(struct kap_node *n, struct state *s, struct queue *q, siz
     for (size_t i = from; i < to; i++) {
         if (q->v[i].is_unmatched)
             join_note_unmatched(n, q->v[i].m.kind == KAP_MESSAGE_BATCH ? q->v[i].m.batch->n : 1);
-        s->held_bytes -= (int64_t)q->v[i].m.bytes;
+        s->buffered_bytes -= (int64_t)q->v[i].m.bytes;
         kap_message_done(n, &q->v[i].m);
     }
     memmove(q->v + from, q->v + to, (q->n - to) * sizeof *q->v);
@@ -24,11 +24,11 @@ static void queue_pop(struct kap_node *n, struct state *s, struct queue *q, size
 /* Returns its copy in the queue, which is valid until the queue changes. */
 static struct queued *queue_push(struct state *s, struct queue *q, const struct queued *item)
 {
-    const int64_t t_ns = queued_time(s, item);
+    const int64_t t_ns = join_queued_time(s, item);
     size_t at = q->n;
-    s->held_bytes += (int64_t)item->m.bytes;
+    s->buffered_bytes += (int64_t)item->m.bytes;
     KAP_GROW(q->v, q->cap, q->n + 1);
-    while (at && queued_time(s, &q->v[at - 1]) > t_ns)
+    while (at && join_queued_time(s, &q->v[at - 1]) > t_ns)
         at--;
     memmove(q->v + at + 1, q->v + at, (q->n++ - at) * sizeof *q->v);
     q->v[at] = *item;
@@ -41,7 +41,7 @@ static size_t queue_find(const struct state *s, const struct queue *q, int64_t t
     size_t from = 0, to = q->n;
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
-        if (queued_time(s, &q->v[middle]) < t_ns)
+        if (join_queued_time(s, &q->v[middle]) < t_ns)
             from = middle + 1;
         else
             to = middle;
@@ -55,14 +55,14 @@ void join_on_free(struct kap_node *n, struct state *s, struct on_group *o)
     queue_pop(n, s, &o->fine, o->fine.n);
     kap_free(o->coarse.v);
     kap_free(o->fine.v);
-    kap_free(o->low_ns);
+    kap_free(o->latest_ns);
     kap_group_unref(kap_node_groups(n), o->group);
     kap_free(o);
 }
 
 /* ---- matching ---- */
 
-static struct kap_message copy(struct kap_node *n, const struct kap_message *m, struct kap_group *g)
+static struct kap_message copy_to_group(struct kap_node *n, const struct kap_message *m, struct kap_group *g)
 {
     if (m->kind == KAP_MESSAGE_POINT) {
         struct kap_point p = *m->point;
@@ -78,19 +78,20 @@ static struct kap_message copy(struct kap_node *n, const struct kap_message *m, 
 }
 
 /* Puts one of both, which may be of the next time within the tolerance, into a set of the finer one's group and time. */
-static void put(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *q)
+static void put_into_set(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *q)
 {
     struct kap_group *kg = kap_message_group(&fine->m);
     struct group *g = kap_node_group_state(n, kg);
-    join_set_came(s, g, (size_t)q->src, kap_message_time(&q->m));
-    join_set_put(s, join_set_find(n, s, g, queued_time(s, fine), (size_t)q->src), (size_t)q->src, copy(n, &q->m, kg));
+    join_note_time(s, g, (size_t)q->src, kap_message_time(&q->m));
+    join_set_put(s, join_set_find(n, s, g, join_queued_time(s, fine), (size_t)q->src), (size_t)q->src,
+                 copy_to_group(n, &q->m, kg));
 }
 
 static void put_fine(struct kap_node *n, struct state *s, struct queued *fine)
 {
-    if (!fine->sent)
-        put(n, s, fine, fine);
-    fine->sent = true;
+    if (!fine->is_in_set)
+        put_into_set(n, s, fine, fine);
+    fine->is_in_set = true;
 }
 
 /* A set of that time has nothing of this parent yet. */
@@ -106,39 +107,39 @@ static bool is_awaited(const struct group *g, int64_t t_ns, int src)
 static void put_coarse(struct kap_node *n, struct state *s, const struct queued *fine, struct queued *coarse)
 {
     coarse->is_unmatched = false;
-    if (is_awaited(kap_node_group_state(n, kap_message_group(&fine->m)), queued_time(s, fine), coarse->src))
-        put(n, s, fine, coarse);
+    if (is_awaited(kap_node_group_state(n, kap_message_group(&fine->m)), join_queued_time(s, fine), coarse->src))
+        put_into_set(n, s, fine, coarse);
 }
 
-static void release(struct kap_node *n, struct state *s, const struct queued *fine)
+static void release_fine_group(struct kap_node *n, struct state *s, const struct queued *fine)
 {
-    join_release(n, s, kap_node_group_state(n, kap_message_group(&fine->m)), false);
+    join_release_sets(n, s, kap_node_group_state(n, kap_message_group(&fine->m)), false);
 }
 
 /* No coarser one of its time comes any more: those that are near to it are taken. */
-static void send_rest(struct kap_node *n, struct state *s, const struct on_group *o, struct queued *fine)
+static void finish_fine(struct kap_node *n, struct state *s, const struct on_group *o, struct queued *fine)
 {
-    const int64_t t_ns = queued_time(s, fine), tolerance_ns = s->cfg->tolerance_ns;
+    const int64_t t_ns = join_queued_time(s, fine), tolerance_ns = s->cfg->tolerance_ns;
     put_fine(n, s, fine);
     for (size_t i = tolerance_ns ? queue_find(s, &o->coarse, t_ns - tolerance_ns) : o->coarse.n; i < o->coarse.n; i++)
         if (kap_is_near(kap_message_time(&fine->m), kap_message_time(&o->coarse.v[i].m), tolerance_ns))
             put_coarse(n, s, fine, &o->coarse.v[i]);
-        else if (queued_time(s, &o->coarse.v[i]) > t_ns)
+        else if (join_queued_time(s, &o->coarse.v[i]) > t_ns)
             break;
-    release(n, s, fine);
+    release_fine_group(n, s, fine);
 }
 
 /* The group of the dimensions that are joined on; a reference. */
-struct kap_group *join_on_group(struct kap_node *n, const struct state *s, const struct kap_group *g,
-                                const struct kap_sym *name)
+struct kap_group *join_on_get_group(struct kap_node *n, const struct state *s, const struct kap_group *g,
+                                    const struct kap_sym *name)
 {
     const struct kap_dims d = { .by_name = g->dims->by_name, .n = (uint32_t)s->cfg->on.n, .names = s->on };
     return kap_groups_get(kap_node_groups(n), &d, name, g->tags);
 }
 
-static struct on_group *on_group_of(struct kap_node *n, struct state *s, const struct kap_message *m)
+static struct on_group *get_on_group(struct kap_node *n, struct state *s, const struct kap_message *m)
 {
-    struct kap_group *g = join_on_group(n, s, kap_message_group(m), kap_message_name(m));
+    struct kap_group *g = join_on_get_group(n, s, kap_message_group(m), kap_message_name(m));
     const struct kap_str key = kap_strn((const char *)&g, sizeof g);
     struct on_group *o = kap_map_get(s->on_groups, key);
     if (o) {
@@ -147,88 +148,89 @@ static struct on_group *on_group_of(struct kap_node *n, struct state *s, const s
     }
     o = KAP_NEW(struct on_group);
     o->group = g; /* takes the reference */
-    o->low_ns = KAP_ARRAY(int64_t, s->nparents);
+    o->latest_ns = KAP_ARRAY(int64_t, s->nparents);
     for (size_t i = 0; i < s->nparents; i++)
-        o->low_ns[i] = s->passed_ns[i];
+        o->latest_ns[i] = s->progress_ns[i];
     kap_map_put(s->on_groups, key, o);
     return o;
 }
 
 /* The oldest of the parents' last times, once all parents have reported at all. */
-static int64_t low_mark(const struct state *s, const struct on_group *o)
+static int64_t compute_reached_time(const struct state *s, const struct on_group *o)
 {
     int64_t low_ns = s->nreported == s->nparents ? INT64_MAX : JOIN_NEVER;
     for (size_t i = 0; i < s->nparents; i++)
-        low_ns = KAP_MIN(low_ns, o->low_ns[i]);
+        low_ns = KAP_MIN(low_ns, o->latest_ns[i]);
     return low_ns;
 }
 
 static void match_fine(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q, int64_t low_ns)
 {
-    const int64_t t_ns = queued_time(s, q);
-    for (size_t i = queue_find(s, &o->coarse, t_ns); i < o->coarse.n && queued_time(s, &o->coarse.v[i]) == t_ns; i++) {
+    const int64_t t_ns = join_queued_time(s, q);
+    for (size_t i = queue_find(s, &o->coarse, t_ns); i < o->coarse.n && join_queued_time(s, &o->coarse.v[i]) == t_ns;
+         i++) {
         put_fine(n, s, q);
         put_coarse(n, s, q, &o->coarse.v[i]);
     }
-    if (q->sent)
-        release(n, s, q);
+    if (q->is_in_set)
+        release_fine_group(n, s, q);
     const bool passed = t_ns < low_ns;
-    if (!passed && (!q->sent || s->nparents > 2)) {
+    if (!passed && (!q->is_in_set || s->nparents > 2)) {
         queue_push(s, &o->fine, q); /* its match may still come */
         return;
     }
-    send_rest(n, s, o, q);
+    finish_fine(n, s, o, q);
     kap_message_done(n, &q->m);
 }
 
 static void match_coarse(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q)
 {
-    const int64_t t_ns = queued_time(s, q);
+    const int64_t t_ns = join_queued_time(s, q);
     const size_t first = queue_find(s, &o->fine, t_ns);
     size_t end = first;
-    for (; end < o->fine.n && queued_time(s, &o->fine.v[end]) == t_ns; end++) {
+    for (; end < o->fine.n && join_queued_time(s, &o->fine.v[end]) == t_ns; end++) {
         put_fine(n, s, &o->fine.v[end]);
         put_coarse(n, s, &o->fine.v[end], q);
-        release(n, s, &o->fine.v[end]);
+        release_fine_group(n, s, &o->fine.v[end]);
     }
     if (s->nparents == 2)
         queue_drop(n, s, &o->fine, first, end);
 }
 
-static void report(struct state *s, size_t src)
+static void mark_reported(struct state *s, size_t src)
 {
-    s->nreported += !s->reported[src];
-    s->reported[src] = true;
+    s->nreported += !s->has_reported[src];
+    s->has_reported[src] = true;
 }
 
 /* Sides that are idle are taken for as far as they are waited for. */
-static void pass_idle(struct kap_node *n, struct state *s, struct on_group *o)
+static void advance_idle_parents(struct kap_node *n, struct state *s, struct on_group *o)
 {
     bool any = false;
-    if (!join_gives_up(s))
+    if (!join_skips_idle_parents(s))
         return;
     int64_t latest_ns = JOIN_NEVER;
     for (size_t i = 0; i < s->nparents; i++)
-        latest_ns = KAP_MAX(latest_ns, o->low_ns[i]);
+        latest_ns = KAP_MAX(latest_ns, o->latest_ns[i]);
     for (size_t i = 0; i < s->nparents; i++)
-        if (join_is_idle(s, KAP_MAX(o->low_ns[i], INT64_MIN / 2), latest_ns)) {
-            o->low_ns[i] = latest_ns - s->idle_ns;
-            report(s, i);
+        if (join_is_idle(s, KAP_MAX(o->latest_ns[i], INT64_MIN / 2), latest_ns)) {
+            o->latest_ns[i] = latest_ns - s->idle_ns;
+            mark_reported(s, i);
             any = true;
         }
     size_t old = 0;
-    while (any && old < o->coarse.n && queued_time(s, &o->coarse.v[old]) < latest_ns - s->idle_ns)
+    while (any && old < o->coarse.n && join_queued_time(s, &o->coarse.v[old]) < latest_ns - s->idle_ns)
         old++;
     queue_pop(n, s, &o->coarse, old);
 }
 
 /* Points without a match are emitted alone. */
-static int64_t send_unmatched(struct kap_node *n, struct state *s, struct on_group *o)
+static int64_t finish_passed_fine(struct kap_node *n, struct state *s, struct on_group *o)
 {
-    const int64_t low_ns = low_mark(s, o);
+    const int64_t low_ns = compute_reached_time(s, o);
     size_t i = 0;
-    for (; s->nreported == s->nparents && i < o->fine.n && queued_time(s, &o->fine.v[i]) < low_ns; i++)
-        send_rest(n, s, o, &o->fine.v[i]);
+    for (; s->nreported == s->nparents && i < o->fine.n && join_queued_time(s, &o->fine.v[i]) < low_ns; i++)
+        finish_fine(n, s, o, &o->fine.v[i]);
     queue_pop(n, s, &o->fine, i);
     return low_ns;
 }
@@ -236,17 +238,17 @@ static int64_t send_unmatched(struct kap_node *n, struct state *s, struct on_gro
 void join_on_match(struct kap_node *n, struct state *s, size_t src, struct kap_message m)
 {
     struct queued q = { .src = (int)src, .m = m };
-    struct on_group *o = on_group_of(n, s, &m);
-    report(s, src);
+    struct on_group *o = get_on_group(n, s, &m);
+    mark_reported(s, src);
     for (size_t i = 0; i < s->nparents; i++)
-        if (kap_was_ahead(n, o->low_ns[i], queued_time(s, &q)))
-            o->low_ns[i] = JOIN_NEVER;
-    o->low_ns[src] = queued_time(s, &q);
-    pass_idle(n, s, o);
+        if (kap_was_far_ahead(n, o->latest_ns[i], join_queued_time(s, &q)))
+            o->latest_ns[i] = JOIN_NEVER;
+    o->latest_ns[src] = join_queued_time(s, &q);
+    advance_idle_parents(n, s, o);
     const bool is_fine = kap_message_group(&m)->dims->n > s->cfg->on.n;
     q.is_unmatched = !is_fine;
     struct queued *coarse = is_fine ? NULL : queue_push(s, &o->coarse, &q);
-    const int64_t low_ns = send_unmatched(n, s, o);
+    const int64_t low_ns = finish_passed_fine(n, s, o);
     if (is_fine)
         match_fine(n, s, o, &q, low_ns);
     else
@@ -255,20 +257,20 @@ void join_on_match(struct kap_node *n, struct state *s, size_t src, struct kap_m
         queue_pop(n, s, &o->coarse, queue_find(s, &o->coarse, low_ns - s->cfg->tolerance_ns));
 }
 
-void join_on_pass(struct kap_node *n, struct state *s, struct on_group *o, size_t src, int64_t t_ns)
+void join_on_advance(struct kap_node *n, struct state *s, struct on_group *o, size_t src, int64_t t_ns)
 {
-    if (o->low_ns[src] >= t_ns)
+    if (o->latest_ns[src] >= t_ns)
         return;
-    o->low_ns[src] = t_ns;
-    report(s, src);
-    pass_idle(n, s, o);
-    (void)send_unmatched(n, s, o);
+    o->latest_ns[src] = t_ns;
+    mark_reported(s, src);
+    advance_idle_parents(n, s, o);
+    (void)finish_passed_fine(n, s, o);
 }
 
 /* Points of a finer group that is going do not wait for their match any more. */
-void join_on_end(struct kap_node *n, struct state *s, struct kap_group *kg)
+void join_on_end_group(struct kap_node *n, struct state *s, struct kap_group *kg)
 {
-    struct kap_group *g = join_on_group(n, s, kg, kg->dims->name);
+    struct kap_group *g = join_on_get_group(n, s, kg, kg->dims->name);
     struct on_group *o = kap_map_get(s->on_groups, kap_strn((const char *)&g, sizeof g));
     size_t left = 0;
     for (size_t i = 0; o && i < o->fine.n; i++) {
@@ -278,8 +280,8 @@ void join_on_end(struct kap_node *n, struct state *s, struct kap_group *kg)
             continue;
         }
         put_fine(n, s, q);
-        release(n, s, q);
-        s->held_bytes -= (int64_t)q->m.bytes;
+        release_fine_group(n, s, q);
+        s->buffered_bytes -= (int64_t)q->m.bytes;
         kap_message_done(n, &q->m);
     }
     if (o)
@@ -298,16 +300,16 @@ static void save_queue(struct kap_snap *w, const struct queue *q)
     kap_snap_u64(w, q->n);
     for (size_t i = 0; i < q->n; i++) {
         kap_snap_i64(w, q->v[i].src);
-        kap_snap_byte(w, q->v[i].sent);
+        kap_snap_byte(w, q->v[i].is_in_set);
         kap_snap_message(w, &q->v[i].m);
     }
 }
 
-void join_load_values(struct kap_snap *r, struct kap_node *n, struct state *s, struct queue *q)
+void join_load_queue(struct kap_snap *r, struct kap_node *n, struct state *s, struct queue *q)
 {
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         const int64_t src = kap_snap_get_i64(r);
-        struct queued item = { .src = (int)src, .sent = r->version > 3 && kap_snap_get_byte(r) };
+        struct queued item = { .src = (int)src, .is_in_set = r->version > 3 && kap_snap_get_byte(r) };
         r->bad |= src < 0 || src >= (int64_t)s->nparents;
         if (!r->bad && kap_snap_get_message(r, n, &item.m))
             queue_push(s, q, &item);
@@ -317,10 +319,10 @@ void join_load_values(struct kap_snap *r, struct kap_node *n, struct state *s, s
 void join_on_save(struct kap_node *n, const struct state *s, struct kap_snap *w)
 {
     for (size_t i = 0; i < s->nparents; i++) {
-        kap_snap_u64(w, s->reported[i]);
-        kap_snap_i64(w, s->passed_ns[i]);
+        kap_snap_u64(w, s->has_reported[i]);
+        kap_snap_i64(w, s->progress_ns[i]);
     }
-    const size_t columns = join_columns_groups(s->columns);
+    const size_t columns = join_columns_count_groups(s->columns);
     kap_snap_u64(w, kap_map_len(s->on_groups) + columns);
     if (columns)
         join_columns_save(n, s->columns, w);
@@ -329,7 +331,7 @@ void join_on_save(struct kap_node *n, const struct state *s, struct kap_snap *w)
         const struct on_group *o = v;
         kap_snap_group(w, o->group);
         for (size_t k = 0; k < s->nparents; k++)
-            kap_snap_i64(w, o->low_ns[k]);
+            kap_snap_i64(w, o->latest_ns[k]);
         save_queue(w, &o->coarse);
         save_queue(w, &o->fine);
     }
@@ -338,10 +340,10 @@ void join_on_save(struct kap_node *n, const struct state *s, struct kap_snap *w)
 void join_on_load(struct kap_node *n, struct state *s, struct kap_snap *r)
 {
     for (size_t i = 0; i < s->nparents; i++) {
-        s->reported[i] = kap_snap_get_u64(r) != 0;
-        s->nreported += s->reported[i];
+        s->has_reported[i] = kap_snap_get_u64(r) != 0;
+        s->nreported += s->has_reported[i];
         if (r->version > 2)
-            s->passed_ns[i] = kap_snap_get_i64(r);
+            s->progress_ns[i] = kap_snap_get_i64(r);
     }
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         struct on_group *o = KAP_NEW(struct on_group);
@@ -350,11 +352,11 @@ void join_on_load(struct kap_node *n, struct state *s, struct kap_snap *r)
             kap_free(o);
             return;
         }
-        o->low_ns = KAP_ARRAY(int64_t, s->nparents);
+        o->latest_ns = KAP_ARRAY(int64_t, s->nparents);
         for (size_t k = 0; k < s->nparents; k++)
-            o->low_ns[k] = kap_snap_get_i64(r);
-        join_load_values(r, n, s, &o->coarse);
-        join_load_values(r, n, s, &o->fine);
+            o->latest_ns[k] = kap_snap_get_i64(r);
+        join_load_queue(r, n, s, &o->coarse);
+        join_load_queue(r, n, s, &o->fine);
         if (join_columns_load(n, s->columns, o)) {
             join_on_free(n, s, o);
             continue;

@@ -4,7 +4,7 @@
 
 /* Sets that lack a side from which nothing comes are kept for it, beyond the time that an idle side is waited for, as long as
  * all that waits is less than this. */
-#define HELD_BYTES (INT64_C(64) << 20)
+#define BUFFERED_BYTES_MAX (INT64_C(64) << 20)
 
 static size_t set_bytes(const struct state *s)
 {
@@ -39,10 +39,10 @@ void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
         g->last = NULL;
     for (size_t i = 0; i < s->nparents; i++)
         if (set->v[i].kind != KAP_MESSAGE_NONE) {
-            s->held_bytes -= (int64_t)set->v[i].bytes;
+            s->buffered_bytes -= (int64_t)set->v[i].bytes;
             kap_message_done(n, &set->v[i]);
         }
-    s->held_bytes -= (int64_t)set_bytes(s);
+    s->buffered_bytes -= (int64_t)set_bytes(s);
     join_set_free(n, s, g->spare);
     g->spare = set;
 }
@@ -50,28 +50,28 @@ void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
 /* ---- sets of a group ---- */
 
 /* Something of this time has come from a parent. */
-void join_set_came(struct state *s, struct group *g, size_t src, int64_t time_ns)
+void join_note_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
-    g->head_ns[src] = join_round(s, time_ns);
-    if (g->seen_ns)
-        g->seen_ns[src] = time_ns;
+    g->latest_ns[src] = join_round(s, time_ns);
+    if (g->latest_exact_ns)
+        g->latest_exact_ns[src] = time_ns;
 }
 
 /* The latest time of any side in the group. */
-int64_t join_latest(const struct state *s, const struct group *g)
+int64_t join_find_latest_time(const struct state *s, const struct group *g)
 {
     int64_t latest_ns = JOIN_NEVER;
     for (size_t i = 0; i < s->nparents; i++)
-        if (g->head_ns[i] != INT64_MAX)
-            latest_ns = KAP_MAX(latest_ns, g->head_ns[i]);
+        if (g->latest_ns[i] != INT64_MAX)
+            latest_ns = KAP_MAX(latest_ns, g->latest_ns[i]);
     return latest_ns;
 }
 
 /* An outer join continues without a side that is idle. An inner one has no output without it, and waits longer:
  * history may be written one measurement after the other. */
-bool join_gives_up(const struct state *s)
+bool join_skips_idle_parents(const struct state *s)
 {
-    return s->fill != FILL_NONE || s->held_bytes > HELD_BYTES;
+    return s->fill != FILL_NONE || s->buffered_bytes > BUFFERED_BYTES_MAX;
 }
 
 bool join_is_idle(const struct state *s, int64_t since_ns, int64_t latest_ns)
@@ -81,20 +81,20 @@ bool join_is_idle(const struct state *s, int64_t since_ns, int64_t latest_ns)
 }
 
 /* The oldest set will get nothing more: all parents are past it, or idle. */
-static bool passed(const struct state *s, const struct group *g)
+static bool is_oldest_set_passed(const struct state *s, const struct group *g)
 {
     const int64_t t_ns = g->first->time_ns;
     for (size_t i = 0; i < s->nparents; i++)
-        if (g->head_ns[i] <= t_ns && s->passed_ns[i] <= t_ns &&
-            !(join_gives_up(s) && join_is_idle(s, t_ns, join_latest(s, g))))
+        if (g->latest_ns[i] <= t_ns && s->progress_ns[i] <= t_ns &&
+            !(join_skips_idle_parents(s) && join_is_idle(s, t_ns, join_find_latest_time(s, g))))
             return false;
     return true;
 }
 
 /* The time of the oldest set when it only waits for values that may be near to it; INT64_MAX: none does. */
-int64_t join_near_time(const struct state *s, const struct group *g)
+int64_t join_find_near_wait(const struct state *s, const struct group *g)
 {
-    return s->cfg->tolerance_ns && g->first && passed(s, g) ? g->first->time_ns : INT64_MAX;
+    return s->cfg->tolerance_ns && g->first && is_oldest_set_passed(s, g) ? g->first->time_ns : INT64_MAX;
 }
 
 /* A set that an inner join drops; `waited`: not as the data or the group have ended. */
@@ -104,17 +104,17 @@ static void report_dropped(struct kap_node *n, const struct state *s, const stru
     struct kap_group *group = kap_message_group(&set->v[set->first]);
     const struct kap_progress p = { set->time_ns, kap_group_renamed(n, group, s->stream_name) };
     for (size_t i = 0; waited && i < s->nparents; i++)
-        if (set->v[i].kind == KAP_MESSAGE_NONE && g->head_ns[i] <= set->time_ns && s->passed_ns[i] <= set->time_ns)
+        if (set->v[i].kind == KAP_MESSAGE_NONE && g->latest_ns[i] <= set->time_ns && s->progress_ns[i] <= set->time_ns)
             kap_node_error(n, group, "dropped what has waited too long for %s, from which nothing comes",
                            kap_node_graph(n)->parents[i]->name);
     kap_emit_progress(n, &p);
     kap_group_unref(kap_node_groups(n), p.group);
 }
 
-void join_release(struct kap_node *n, struct state *s, struct group *g, bool all)
+void join_release_sets(struct kap_node *n, struct state *s, struct group *g, bool all)
 {
     while (g->first) {
-        const bool incomplete_too = all || passed(s, g);
+        const bool incomplete_too = all || is_oldest_set_passed(s, g);
         const int64_t oldest_ns = g->first->time_ns;
         while (g->first && g->first->time_ns == oldest_ns) {
             if (g->first->size == 0) { /* its values went to the one before it */
@@ -123,7 +123,8 @@ void join_release(struct kap_node *n, struct state *s, struct group *g, bool all
             }
             if (g->first->size < s->nparents && !incomplete_too)
                 break;
-            if (g->first->size < s->nparents && s->cfg->tolerance_ns && !join_near(s, all ? NULL : g, g->first))
+            if (g->first->size < s->nparents && s->cfg->tolerance_ns &&
+                !join_complete_near(s, all ? NULL : g, g->first))
                 return;
             if (g->first->size < s->nparents && s->fill == FILL_NONE)
                 report_dropped(n, s, g, !all);
@@ -141,14 +142,14 @@ struct set *join_set_find(struct kap_node *n, struct state *s, struct group *g, 
     struct set *after = g->last;
     while (after && after->time_ns > t_ns)
         after = after->prev;
-    struct set *free_one = NULL;
+    struct set *lacking = NULL;
     for (struct set *x = after; x && x->time_ns == t_ns; x = x->prev)
         if (x->v[src].kind == KAP_MESSAGE_NONE)
-            free_one = x;
-    if (free_one)
-        return free_one;
+            lacking = x;
+    if (lacking)
+        return lacking;
     struct set *set = new_set(n, s, g);
-    s->held_bytes += (int64_t)set_bytes(s);
+    s->buffered_bytes += (int64_t)set_bytes(s);
     set->time_ns = t_ns;
     set->first = s->nparents;
     set->prev = after;
@@ -166,7 +167,7 @@ struct set *join_set_find(struct kap_node *n, struct state *s, struct group *g, 
 
 void join_set_put(struct state *s, struct set *set, size_t src, struct kap_message m)
 {
-    s->held_bytes += (int64_t)m.bytes;
+    s->buffered_bytes += (int64_t)m.bytes;
     set->first = KAP_MIN(set->first, src);
     set->v[src] = m;
     set->size++;
@@ -175,7 +176,7 @@ void join_set_put(struct state *s, struct set *set, size_t src, struct kap_messa
 /* Takes the message, which belongs to the set of t_ns. */
 void join_collect(struct kap_node *n, struct state *s, struct group *g, size_t src, int64_t t_ns, struct kap_message m)
 {
-    join_set_came(s, g, src, kap_message_time(&m));
+    join_note_time(s, g, src, kap_message_time(&m));
     join_set_put(s, join_set_find(n, s, g, t_ns, src), src, m);
-    join_release(n, s, g, false);
+    join_release_sets(n, s, g, false);
 }

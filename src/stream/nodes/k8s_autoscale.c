@@ -5,10 +5,10 @@
 
 static const char *const kinds[] = { "deployments", "replicasets", "replicationcontrollers" };
 
-static void init(void *config)
+static void init_config(void *config)
 {
     *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){
-        .what = { .service = "kubernetes", .namespace = KAP_STR("default"), .kind = KAP_STR("deployments") },
+        .target = { .service = "kubernetes", .namespace = KAP_STR("default"), .kind = KAP_STR("deployments") },
         .min = 1,
         .to_namespace_tag = KAP_STR("namespace"),
         .to_kind_tag = KAP_STR("kind"),
@@ -16,29 +16,29 @@ static void init(void *config)
     };
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_autoscale_config *c = node->config;
     size_t i = 0;
-    if ((c->what.name.n != 0) == (c->name_tag.n != 0))
+    if ((c->target.name.n != 0) == (c->name_tag.n != 0))
         return kap_autoscale_check(c, "ResourceName", "ResourceNameTag", err);
-    while (i < KAP_COUNT(kinds) && !kap_str_is(c->what.kind, kinds[i]))
+    while (i < KAP_COUNT(kinds) && !kap_str_is(c->target.kind, kinds[i]))
         i++;
     if (i == KAP_COUNT(kinds))
         return kap_fail(err, KAP_EINVAL,
                         "invalid Kind, must be 'deployments', 'replicasets' or 'replicationcontrollers', got %.*s",
-                        KAP_STR_ARG(c->what.kind));
+                        KAP_STR_ARG(c->target.kind));
     return kap_autoscale_check(c, "ResourceName", "ResourceNameTag", err);
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.cluster, "cluster", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.cluster, "cluster", NULL,
                 "The id of a [[kubernetes]] section of the configuration."),
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.namespace, "namespace", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.namespace, "namespace", NULL,
                 "The namespace of the workload; \"default\" by default."),
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.kind, "kind", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.kind, "kind", NULL,
                 "The kind of the workload: deployments (the default), replicasets or replicationcontrollers."),
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.name, "resourceName", NULL, "Its name."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.name, "resourceName", NULL, "Its name."),
     KAP_PROP_AT(STRING, struct kap_autoscale_config, name_tag, "resourceNameTag", NULL,
                 "A tag of the points that contains the name, instead of resourceName."),
     KAP_AUTOSCALE_PROPS,
@@ -60,8 +60,8 @@ const struct kap_node_type kap_node_k8s_autoscale = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct kap_autoscale_config),
-    .init = init,
+    .init = init_config,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &kap_autoscale_run,
 };

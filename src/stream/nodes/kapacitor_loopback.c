@@ -64,12 +64,12 @@ static void write_point(struct kap_node *n, struct state *s, const struct kap_po
     kap_tags_unref(q.tags);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     write_point(n, state, p);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     write_point(n, state, p);
 }
@@ -80,7 +80,7 @@ static enum kap_status set_tag(void *config, struct kap_arena *arena, const stru
     return kap_keyed_set_string(&((struct config *)config)->tags, arena, args, nargs, "tag", err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->database.n == 0)
@@ -113,8 +113,8 @@ static const struct kap_node_run run = {
     .state_size = sizeof(struct state),
     .open = open_loopback,
     .close = close_loopback,
-    .point = point,
-    .batch_point = batch_point,
+    .point = on_point,
+    .batch_point = on_batch_point,
     .counters = counters,
 };
 
@@ -128,6 +128,6 @@ const struct kap_node_type kap_node_kapacitor_loopback = {
     .config_size = sizeof(struct config),
     .props = props,
     .no_children = true,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

@@ -3,12 +3,12 @@
 #include "stream/nodes/select.h"
 
 /* Of points of one time the largest value. */
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct kap_select *a = acc;
-    const bool better = p->time_ns > a->time_ns || (p->time_ns == a->time_ns && kap_select_cmp(a, &v) > 0);
-    return a->has && !better ? KAP_REDUCE_PASS : kap_select_take(a, &v, p->time_ns);
+    const bool is_better = p->time_ns > a->time_ns || (p->time_ns == a->time_ns && kap_select_cmp(a, &v) > 0);
+    return a->has_value && !is_better ? KAP_REDUCE_PASS : kap_select_set(a, &v, p->time_ns);
 }
 
 struct acc {
@@ -18,10 +18,10 @@ struct acc {
 static const struct kap_reducer reducer = {
     .name = "last",
     .accepts = KAP_ACCEPT_ALL,
-    .selector = true,
+    .is_selector = true,
     .rank = KAP_RANK_LATEST,
     .reset = kap_select_reset,
-    .add = add,
+    .add = add_value,
     .to_floats = kap_select_to_floats,
     .pick_column = kap_last_pick,
     .column_accepts = KAP_ACCEPT_NUMBERS,

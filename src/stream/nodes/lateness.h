@@ -21,10 +21,10 @@ void kap_late_open(struct kap_late_points *l, int64_t lateness_ns);
 void kap_late_close(struct kap_late_points *l, struct kap_node *n);
 /* False: it comes too late. */
 bool kap_late_add(struct kap_late_points *l, struct kap_node *n, const struct kap_point *p);
-/* The next point whose turn it is, owned by the caller, to be given back with kap_late_done(). NULL: none. `all`: no more is
+/* The next point whose turn it is, owned by the caller, to be given back with kap_late_free_point(). NULL: none. `all`: no more is
  * waited for. */
-struct kap_point *kap_late_next(struct kap_late_points *l, bool all);
-void kap_late_done(struct kap_node *n, struct kap_point *p);
+struct kap_point *kap_late_next(struct kap_late_points *l, bool flush);
+void kap_late_free_point(struct kap_node *n, struct kap_point *p);
 
 void kap_late_save(const struct kap_late_points *l, struct kap_snap *w);
 void kap_late_load(struct kap_late_points *l, struct kap_node *n, struct kap_snap *r);

@@ -22,7 +22,7 @@ static enum kap_status open_log(struct kap_node *n, void *state, struct kap_erro
     return KAP_OK;
 }
 
-static struct kap_kv value_kv(struct kap_arena *a, const char *key, const struct kap_value *v)
+static struct kap_kv make_value_kv(struct kap_arena *a, const char *key, const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_FLOAT: return kap_kv_f(key, v->f);
@@ -39,10 +39,10 @@ struct line {
     size_t n;
 };
 
-static struct line line_new(struct kap_node *n, const struct state *s, size_t room)
+static struct line line_new(struct kap_node *n, const struct state *s, size_t extra_pairs)
 {
     struct kap_arena *a = kap_node_scratch(n);
-    struct line l = { .arena = a, .v = KAP_ARENA_ARRAY(a, struct kap_kv, room + 10) };
+    struct line l = { .arena = a, .v = KAP_ARENA_ARRAY(a, struct kap_kv, extra_pairs + 10) };
     l.v[l.n++] = kap_kv_n("task", kap_node_task(n));
     l.v[l.n++] = kap_kv_s("node", kap_node_name(n));
     l.v[l.n++] = kap_kv_n("prefix", s->cfg->prefix);
@@ -58,7 +58,8 @@ static void add_tags(struct line *l, const struct kap_tags *t)
 static void add_fields(struct line *l, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
-        l->v[l->n++] = value_kv(l->arena, kap_arena_printf(l->arena, "field_%s", p->fields[i].key->s), &p->fields[i].v);
+        l->v[l->n++] = make_value_kv(l->arena, kap_arena_printf(l->arena, "field_%s", p->fields[i].key->s),
+                                     &p->fields[i].v);
 }
 
 static void write_line(struct line *l, const struct state *s, const char *msg, int64_t time_ns)
@@ -70,7 +71,7 @@ static void write_line(struct line *l, const struct state *s, const char *msg, i
     kap_log_write(s->level, "kapacitor", msg, l->v);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     const struct state *s = state;
     if (kap_log_enabled(s->level)) {
@@ -99,13 +100,13 @@ static void log_batch(struct kap_node *n, const struct state *s, const struct ka
     write_line(&l, s, msg, b->time_ns);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     log_batch(n, state, b, "begin batch");
     kap_emit_begin(n, b);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     const struct state *s = state;
     if (kap_log_enabled(s->level)) {
@@ -119,13 +120,13 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     kap_emit_batch_point(n, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     log_batch(n, state, b, "end batch");
     kap_emit_end(n, b);
 }
 
-static void init(void *config)
+static void init_config(void *config)
 {
     ((struct config *)config)->level = KAP_STR("INFO");
 }
@@ -143,10 +144,10 @@ static const struct kap_node_run run = {
     .on_past = KAP_PAST_PASSES,
     .state_size = sizeof(struct state),
     .open = open_log,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
 };
 
 const struct kap_node_type kap_node_log = {
@@ -157,7 +158,7 @@ const struct kap_node_type kap_node_log = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .init = init,
+    .init = init_config,
     .props = props,
     .run = &run,
 };

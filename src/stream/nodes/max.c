@@ -8,7 +8,7 @@ struct acc {
 static const struct kap_reducer reducer = {
     .name = "max",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .selector = true,
+    .is_selector = true,
     .rank = KAP_RANK_LARGEST,
     .reset = kap_extreme_reset,
     .add = kap_max_add,

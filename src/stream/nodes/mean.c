@@ -8,7 +8,7 @@ struct acc {
     struct kap_sliding sliding;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     struct acc *a = acc;
     a->is_int = type == KAP_INT;
@@ -16,8 +16,8 @@ static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type ty
     a->sum_f = 0;
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
     a->n++;
@@ -28,33 +28,33 @@ static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, 
     return KAP_REDUCE_PASS;
 }
 
-static void to_floats(void *acc)
+static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
     a->is_int = false;
     a->sum_f = (double)a->sum_i;
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
     const double sum = a->is_int ? (double)a->sum_i : a->sum_f;
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(sum / (double)a->n) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(sum / (double)a->n) });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                          struct kap_results *out)
 {
-    const double sum = kap_number(kap_sliding_sum(&((struct acc *)acc)->sliding, col));
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(sum / (double)col->ring->n) });
+    const double sum = kap_as_double(kap_sliding_sum(&((struct acc *)acc)->sliding, col));
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(sum / (double)col->ring->n) });
 }
 
-static void done(void *acc)
+static void free_acc_memory(void *acc)
 {
     kap_sliding_done(&((struct acc *)acc)->sliding);
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
     kap_snap_i64(w, a->n);
@@ -62,7 +62,7 @@ static void save(const void *acc, struct kap_snap *w)
     kap_snap_f64(w, a->sum_f);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
     a->n = kap_snap_get_i64(r);
@@ -73,15 +73,15 @@ static void load(void *acc, struct kap_snap *r)
 static const struct kap_reducer reducer = {
     .name = "mean",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .reset = reset,
-    .add = add,
-    .to_floats = to_floats,
-    .emit = emit,
-    .column = column,
+    .reset = reset_acc,
+    .add = add_value,
+    .to_floats = convert_to_floats,
+    .emit = compute_result,
+    .column = reduce_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
-    .done = done,
-    .save = save,
-    .load = load,
+    .done = free_acc_memory,
+    .save = save_acc,
+    .load = load_acc,
 };
 
 KAP_REDUCE_NODE(mean, "mean", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,

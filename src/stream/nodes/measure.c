@@ -14,9 +14,9 @@ bool kap_measure_evaluate(const struct kap_lambda_env *point, const struct kap_e
     struct kap_lambda *l;
     if (kap_lambda_borrow(e, NULL, &l, NULL) != KAP_OK)
         return false;
-    const bool good = !kap_lambda_stateful(l) && kap_lambda_eval(l, NULL, point, ret, NULL) == KAP_OK;
+    const bool has_value = !kap_lambda_stateful(l) && kap_lambda_eval(l, NULL, point, ret, NULL) == KAP_OK;
     kap_lambda_free(l);
-    return good;
+    return has_value;
 }
 
 bool kap_measure_evaluate_number(const struct kap_lambda_env *point, const struct kap_expr *e, double *ret)
@@ -44,54 +44,61 @@ static bool reads_name(const struct kap_expr *e, const struct kap_str *name) /* 
 
 struct outcome {
     struct kap_comparison comparison;
-    enum { EXCLUDED, UNKNOWN, SHORT, HOLDS } is; /* EXCLUDED: false at any value, as a condition for another host is */
+    enum {
+        EXCLUDED,
+        UNKNOWN,
+        NOT_REACHED,
+        SATISFIED
+    } result; /* EXCLUDED: false at any value, as a condition for another host is */
 };
 
-static enum kap_op turn_operator(enum kap_op op)
+static enum kap_op mirror_operator(enum kap_op op)
 {
     return op == KAP_OP_LT ? KAP_OP_GT : op == KAP_OP_LE ? KAP_OP_GE : op == KAP_OP_GT ? KAP_OP_LT : KAP_OP_LE;
 }
 
-static struct outcome judge_operand(const struct kap_lambda_env *point, const struct kap_expr *e)
+static struct outcome evaluate_operand(const struct kap_lambda_env *point, const struct kap_expr *e)
 {
-    struct kap_value holds;
-    if (!kap_measure_evaluate(point, e, &holds) || holds.type != KAP_BOOL)
-        return (struct outcome){ .is = UNKNOWN };
-    const struct outcome without_limit = { .is = holds.b ? HOLDS : EXCLUDED };
+    struct kap_value truth;
+    if (!kap_measure_evaluate(point, e, &truth) || truth.type != KAP_BOOL)
+        return (struct outcome){ .result = UNKNOWN };
+    const struct outcome without_limit = { .result = truth.b ? SATISFIED : EXCLUDED };
     if (e->kind != KAP_EXPR_BINARY || e->op < KAP_OP_LT || e->op > KAP_OP_GE || !reads_name(e, NULL))
         return without_limit;
-    const bool turn = !reads_name(e->left, NULL);
-    struct kap_comparison c = { .e = e, .left = turn ? e->right : e->left, .op = turn ? turn_operator(e->op) : e->op };
-    if (!kap_measure_evaluate_number(point, c.left, &c.value) ||
-        !kap_measure_evaluate_number(point, turn ? e->left : e->right, &c.limit))
+    const bool is_mirrored = !reads_name(e->left, NULL);
+    struct kap_comparison c = { .e = e,
+                                .measured = is_mirrored ? e->right : e->left,
+                                .op = is_mirrored ? mirror_operator(e->op) : e->op };
+    if (!kap_measure_evaluate_number(point, c.measured, &c.value) ||
+        !kap_measure_evaluate_number(point, is_mirrored ? e->left : e->right, &c.limit))
         return without_limit;
-    c.missing = holds.b ? 0 : fabs(c.value - c.limit);
-    return (struct outcome){ c, holds.b ? HOLDS : SHORT };
+    c.distance = truth.b ? 0 : fabs(c.value - c.limit);
+    return (struct outcome){ c, truth.b ? SATISFIED : NOT_REACHED };
 }
 
 static bool is_nearer(const struct outcome *a, const struct outcome *b)
 {
-    if (a->is != b->is)
-        return a->is > b->is;
-    return a->comparison.e && (!b->comparison.e || a->comparison.missing < b->comparison.missing);
+    if (a->result != b->result)
+        return a->result > b->result;
+    return a->comparison.e && (!b->comparison.e || a->comparison.distance < b->comparison.distance);
 }
 
 /* For AND the operand that is farthest from being true decides, for OR the nearest one. */
-static struct outcome judge_condition(const struct kap_lambda_env *point, const struct kap_expr *e)
+static struct outcome evaluate_condition(const struct kap_lambda_env *point, const struct kap_expr *e)
 {
     if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR))
-        return judge_operand(point, e);
-    const struct outcome a = judge_condition(point, e->left), b = judge_condition(point, e->right);
+        return evaluate_operand(point, e);
+    const struct outcome a = evaluate_condition(point, e->left), b = evaluate_condition(point, e->right);
     if (e->op == KAP_OP_OR)
         return is_nearer(&b, &a) ? b : a;
     struct outcome both = !a.comparison.e || (b.comparison.e && is_nearer(&a, &b)) ? b : a;
-    both.is = a.is < b.is ? a.is : b.is;
+    both.result = a.result < b.result ? a.result : b.result;
     return both;
 }
 
 struct kap_comparison kap_comparison_find(const struct kap_lambda_env *point, const struct kap_expr *condition)
 {
-    return judge_condition(point, condition).comparison;
+    return evaluate_condition(point, condition).comparison;
 }
 
 /* --- timers --- */
@@ -108,7 +115,7 @@ static const struct kap_tracking_config *find_timer(const struct kap_graph_node 
     return NULL;
 }
 
-const struct kap_expr *kap_measure_find_timed(const struct kap_graph_node *alert, struct kap_str field)
+const struct kap_expr *kap_measure_find_timer_condition(const struct kap_graph_node *alert, struct kap_str field)
 {
     const struct kap_expr reference = { .kind = KAP_EXPR_REFERENCE, .name = field };
     const struct kap_tracking_config *timer = find_timer(alert, &reference);
@@ -118,18 +125,18 @@ const struct kap_expr *kap_measure_find_timed(const struct kap_graph_node *alert
 struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const struct kap_lambda_env *point,
                                     const struct kap_expr *condition)
 {
-    const struct kap_comparison own = kap_comparison_find(point, condition);
-    const struct kap_tracking_config *timer = find_timer(alert, own.e ? own.left : condition);
-    if (!timer || own.op == KAP_OP_LT ||
-        own.op == KAP_OP_LE) /* An upper limit does not ask for the timer's condition. */
-        return (struct kap_measure){ condition, own };
+    const struct kap_comparison direct = kap_comparison_find(point, condition);
+    const struct kap_tracking_config *timer = find_timer(alert, direct.e ? direct.measured : condition);
+    if (!timer || direct.op == KAP_OP_LT ||
+        direct.op == KAP_OP_LE) /* An upper limit does not ask for the timer's condition. */
+        return (struct kap_measure){ condition, direct };
     struct kap_measure m = { timer->expression, kap_comparison_find(point, timer->expression) };
-    if (!own.e || own.left->kind != KAP_EXPR_REFERENCE || own.limit < 0)
+    if (!direct.e || direct.measured->kind != KAP_EXPR_REFERENCE || direct.limit < 0)
         return m;
     if (timer->counts_points)
-        m.for_points = (int64_t)fmin(own.op == KAP_OP_GT ? floor(own.limit) + 1 : ceil(own.limit), TIMER_MAX);
+        m.for_points = (int64_t)fmin(direct.op == KAP_OP_GT ? floor(direct.limit) + 1 : ceil(direct.limit), TIMER_MAX);
     else
-        m.for_ns = llround(fmin(own.limit * (double)timer->unit_ns, TIMER_MAX));
+        m.for_ns = llround(fmin(direct.limit * (double)timer->unit_ns, TIMER_MAX));
     return m;
 }
 
@@ -137,10 +144,10 @@ struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const st
 
 void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *out)
 {
-    if (c->left->kind == KAP_EXPR_REFERENCE)
-        kap_buf_add(out, c->left->name);
+    if (c->measured->kind == KAP_EXPR_REFERENCE)
+        kap_buf_add(out, c->measured->name);
     else
-        kap_expr_format(out, c->left);
+        kap_expr_format(out, c->measured);
 }
 
 void kap_measure_write_number(double value, double other, struct kap_buf *out)

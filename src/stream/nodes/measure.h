@@ -9,9 +9,9 @@
 
 struct kap_comparison {
     const struct kap_expr *e; /* NULL: no comparison of numbers decides the condition */
-    const struct kap_expr *left;
+    const struct kap_expr *measured;
     enum kap_op op; /* with the limit on the right side */
-    double value, limit, missing;
+    double value, limit, distance;
 };
 
 struct kap_measure {
@@ -28,7 +28,7 @@ struct kap_comparison kap_comparison_find(const struct kap_lambda_env *point, co
 struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const struct kap_lambda_env *point,
                                     const struct kap_expr *condition);
 /* The condition of the timer above the node that writes this field; NULL: none does. */
-const struct kap_expr *kap_measure_find_timed(const struct kap_graph_node *alert, struct kap_str field);
+const struct kap_expr *kap_measure_find_timer_condition(const struct kap_graph_node *alert, struct kap_str field);
 
 /* These append "used", "more than 85" and " for 5m". */
 void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *out);

@@ -6,12 +6,12 @@ struct acc {
 };
 
 /* The mean of two neighbours. */
-static double middle(enum kap_type type, union kap_ring_cell lo, union kap_ring_cell hi)
+static double compute_midpoint(enum kap_type type, union kap_ring_cell lo, union kap_ring_cell hi)
 {
     return type == KAP_INT ? (double)lo.i + (double)kap_sub_wrap(hi.i, lo.i) / 2 : lo.f + (hi.f - lo.f) / 2;
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     struct kap_samples *s = &((struct acc *)acc)->samples;
     if (!s->n)
@@ -20,30 +20,32 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
     double m = kap_sample_f(s, s->n / 2);
     if (s->n % 2 == 0) {
         const union kap_ring_cell lo = { .i = s->v[s->n / 2 - 1].i }, hi = { .i = s->v[s->n / 2].i };
-        m = middle(s->type, lo, hi);
+        m = compute_midpoint(s->type, lo, hi);
     }
     /* A single float is the result itself, with its time, as InfluxQL has it. */
-    const bool timed = s->n == 1 && s->type == KAP_FLOAT;
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m), .timed = timed, .time_ns = s->v[0].time_ns });
+    const bool has_time = s->n == 1 && s->type == KAP_FLOAT;
+    kap_results_add(
+        out, (struct kap_reduce_result){ .v = kap_value_f(m), .has_time = has_time, .time_ns = s->v[0].time_ns });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                          struct kap_results *out)
 {
     struct kap_quickselect o;
     struct acc *a = acc;
     if (col->ring->n == 1) {
         kap_samples_fill(&a->samples, col);
-        emit(acc, c, out);
+        compute_result(acc, c, out);
         kap_samples_done(&a->samples);
         return;
     }
     kap_quickselect_begin(&o, col);
     const union kap_ring_cell hi = o.v[kap_quickselect_index(&o, o.n / 2)];
     const struct kap_value v = { .type = o.type, .i = hi.i };
-    const double m = o.n % 2 ? kap_number(v) : middle(o.type, o.v[kap_quickselect_index(&o, o.n / 2 - 1)], hi);
+    const double m = o.n % 2 ? kap_as_double(v)
+                             : compute_midpoint(o.type, o.v[kap_quickselect_index(&o, o.n / 2 - 1)], hi);
     kap_quickselect_done(&o);
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(m) });
 }
 
 static const struct kap_reducer reducer = {
@@ -52,8 +54,8 @@ static const struct kap_reducer reducer = {
     .reset = kap_samples_reset,
     .add = kap_samples_add,
     .to_floats = kap_samples_to_floats,
-    .emit = emit,
-    .column = column,
+    .emit = compute_result,
+    .column = reduce_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
     .done = kap_samples_done,
     .save = kap_samples_save,

@@ -8,7 +8,7 @@ struct acc {
 static const struct kap_reducer reducer = {
     .name = "min",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .selector = true,
+    .is_selector = true,
     .rank = KAP_RANK_SMALLEST,
     .reset = kap_extreme_reset,
     .add = kap_min_add,

@@ -17,7 +17,7 @@ static bool has_alert(const struct kap_graph *g)
 
 static bool is_output(const struct kap_node_type *type)
 {
-    return type->no_children || type == &kap_node_http_post || type->uses_host || type->any_options ||
+    return type->no_children || type == &kap_node_http_post || type->uses_host || type->accepts_any_option ||
            strcmp(type->kind, "udf") == 0;
 }
 
@@ -43,7 +43,7 @@ bool kap_serves_only_alerts(const struct kap_graph_node *node)
     return true;
 }
 
-static bool takes_old_points(const struct kap_graph_node *node)
+static bool accepts_old_points(const struct kap_graph_node *node)
 {
     const struct kap_from *from = node->config;
     return node->type == &kap_node_from && node->parents[0]->type == &kap_node_stream && !from->has_max_age &&
@@ -51,7 +51,7 @@ static bool takes_old_points(const struct kap_graph_node *node)
 }
 
 /* The from or query node whose points reach the alert with the fields that they came with; NULL: there is none. */
-static const struct kap_graph_node *source_of_fields(const struct kap_graph_node *alert)
+static const struct kap_graph_node *find_source_of_fields(const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *node = alert->parents[0];
     while (node->type == &kap_node_group_by || node->type == &kap_node_window || node->type == &kap_node_where)
@@ -62,7 +62,7 @@ static const struct kap_graph_node *source_of_fields(const struct kap_graph_node
 }
 
 /* Telegraf writes these measurements in lines with different fields. */
-static bool has_several_lines(const struct kap_graph_node *source)
+static bool has_varying_fields(const struct kap_graph_node *source)
 {
     const struct kap_from *from = source->config;
     return source->type == &kap_node_from &&
@@ -73,9 +73,9 @@ static bool has_several_lines(const struct kap_graph_node *source)
 static bool may_recover_on_error(const struct kap_graph_node *node, bool has_config)
 {
     const struct kap_graph_node *source = node->type == &kap_node_alert && kap_alert_recovers_on_error(node)
-                                              ? source_of_fields(node)
+                                              ? find_source_of_fields(node)
                                               : NULL;
-    return source && (has_config || has_several_lines(source));
+    return source && (has_config || has_varying_fields(source));
 }
 
 void kap_graph_missing_data_warnings(const struct kap_graph *g, bool has_config,
@@ -90,13 +90,13 @@ void kap_graph_missing_data_warnings(const struct kap_graph *g, bool has_config,
             fn(ctx, node,
                "a point without the fields of the conditions counts as OK; use .keepLevelOnError(), or set [task] "
                "keep-level-on-error");
-        if (has_config && takes_old_points(node))
+        if (has_config && accepts_old_points(node))
             fn(ctx, node,
                kap_serves_only_alerts(node) ? "old points that are written again change the level of alerts; use "
                                               ".maxAge(1h), or set [task] max-point-age"
                                             : "old points that are written again change the level of alerts; "
                                               ".maxAge(1h) drops them, also for the other outputs");
-        if (!g->defaults.fill_absent_counts && kap_absent_of_counts(node).fill != KAP_ABSENT_NONE)
+        if (!g->defaults.fill_absent_counts && kap_absent_default_for_counts(node).fill != KAP_ABSENT_NONE)
             fn(ctx, node,
                "InfluxDB returns no series when a count is 0, so the alert keeps its level; use .fillAbsent(), or set "
                "[task] fill-absent-counts");

@@ -9,30 +9,30 @@
 struct acc {
     struct kap_value *v; /* the last c->n values, a ring that is full before anything is emitted */
     size_t n, cap, pos;
-    size_t infinite; /* values that are */
+    size_t ninfinite; /* values that are */
     bool is_int;
     int64_t sum_i, time_ns;
     double sum_f;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     struct acc *a = acc;
-    a->n = a->pos = a->infinite = 0;
+    a->n = a->pos = a->ninfinite = 0;
     a->is_int = type == KAP_INT;
     a->sum_i = 0;
     a->sum_f = 0;
 }
 
 /* An infinite value would otherwise stay in the sum for ever. */
-static void add_up(struct acc *a)
+static void recompute_sum(struct acc *a)
 {
     a->sum_f = 0;
     for (size_t i = 0; i < a->n; i++)
         a->sum_f += a->v[i].f;
 }
 
-static void put(struct acc *a, const struct kap_reduce_config *c, struct kap_value v)
+static void push_value(struct acc *a, const struct kap_reduce_config *c, struct kap_value v)
 {
     if (a->n < (size_t)c->n) {
         KAP_GROW(a->v, a->cap, a->n + 1);
@@ -42,30 +42,30 @@ static void put(struct acc *a, const struct kap_reduce_config *c, struct kap_val
             a->sum_i = kap_sub_wrap(a->sum_i, a->v[a->pos].i);
         else
             a->sum_f -= a->v[a->pos].f;
-        a->infinite -= !a->is_int && isinf(a->v[a->pos].f);
+        a->ninfinite -= !a->is_int && isinf(a->v[a->pos].f);
         a->v[a->pos] = v;
     }
     if (a->is_int)
         a->sum_i = kap_add_wrap(a->sum_i, v.i);
     else
         a->sum_f += v.f;
-    a->infinite += !a->is_int && isinf(v.f);
-    if (a->infinite == 0 && !isfinite(a->sum_f))
-        add_up(a);
+    a->ninfinite += !a->is_int && isinf(v.f);
+    if (a->ninfinite == 0 && !isfinite(a->sum_f))
+        recompute_sum(a);
     if (++a->pos >= (size_t)c->n)
         a->pos = 0;
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
-    put(a, c, v);
+    push_value(a, c, v);
     a->time_ns = p->time_ns;
     return KAP_REDUCE_PASS;
 }
 
-static void to_floats(void *acc)
+static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
     a->is_int = false;
@@ -74,22 +74,22 @@ static void to_floats(void *acc)
         a->v[i] = kap_as_float(a->v[i]);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
     if (a->n < (size_t)c->n)
         return;
     const double sum = a->is_int ? (double)a->sum_i : a->sum_f;
-    kap_results_add(out,
-                    (struct kap_reduced){ .v = kap_value_f(sum / (double)a->n), .timed = true, .time_ns = a->time_ns });
+    kap_results_add(out, (struct kap_reduce_result){
+                             .v = kap_value_f(sum / (double)a->n), .has_time = true, .time_ns = a->time_ns });
 }
 
-static void done(void *acc)
+static void free_acc_memory(void *acc)
 {
     kap_free(((struct acc *)acc)->v);
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
     kap_snap_i64(w, a->time_ns);
@@ -101,7 +101,7 @@ static void save(const void *acc, struct kap_snap *w)
         kap_snap_value(w, &a->v[i]);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
     a->time_ns = kap_snap_get_i64(r);
@@ -111,18 +111,18 @@ static void load(void *acc, struct kap_snap *r)
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         KAP_GROW(a->v, a->cap, a->n + 1);
         a->v[a->n] = kap_snap_get_value(r);
-        a->infinite += !a->is_int && isinf(a->v[a->n++].f);
+        a->ninfinite += !a->is_int && isinf(a->v[a->n++].f);
     }
     r->bad |= pos > a->n;
     a->pos = r->bad ? 0 : (size_t)pos;
 }
 
-static void reach(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = c->n;
 }
 
-static int64_t latest_ns(const void *acc)
+static int64_t get_latest_ns(const void *acc)
 {
     return ((const struct acc *)acc)->time_ns;
 }
@@ -130,20 +130,20 @@ static int64_t latest_ns(const void *acc)
 static const struct kap_reducer reducer = {
     .name = "movingAverage",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .transform = true,
-    .reset = reset,
-    .add = add,
-    .to_floats = to_floats,
-    .emit = emit,
-    .done = done,
-    .save = save,
-    .load = load,
-    .reach = reach,
-    .latest_ns = latest_ns,
+    .is_transform = true,
+    .reset = reset_acc,
+    .add = add_value,
+    .to_floats = convert_to_floats,
+    .emit = compute_result,
+    .done = free_acc_memory,
+    .save = save_acc,
+    .load = load_acc,
+    .lookback = get_lookback,
+    .latest_ns = get_latest_ns,
 };
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct kap_reduce_config *c = config;
     KAP_TRY(kap_reduce_args_n(c, arena, args, nargs, 2, err));
@@ -154,5 +154,5 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-KAP_REDUCE_NODE(moving_average, "movingAverage", KAP_EDGE_SAME, "(field string, window int)", args,
+KAP_REDUCE_NODE(moving_average, "movingAverage", KAP_EDGE_SAME, "(field string, window int)", parse_args,
                 "The mean of the last `window` values, a float. Nothing is emitted until there are that many.");

@@ -25,7 +25,7 @@ extern const struct kap_node_type kap_node_combine, kap_node_barrier, kap_node_s
 /* A point for which no condition can be evaluated counts as OK, and the script does not say that it should. */
 bool kap_alert_recovers_on_error(const struct kap_graph_node *alert);
 /* For deadman: the alert takes no notice of points for which `when` does not hold; NULL: of all. */
-void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *when);
+void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *when);
 /* Made by stats and deadman only: takes the place of a child where a node has none. */
 extern const struct kap_node_type kap_node_noop;
 

@@ -1,11 +1,11 @@
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
 }
 
-static const struct kap_node_run run = { .needs = needs };
+static const struct kap_node_run run = { .needed_columns = add_needed_columns };
 
 const struct kap_node_type kap_node_noop = {
     .kind = "noop",

@@ -4,7 +4,7 @@
 #include "stream/runtime/plan.h"
 #include "stream/runtime/util.h"
 
-static struct kap_message charged(struct kap_node *n, struct kap_message m)
+static struct kap_message charge_message(struct kap_node *n, struct kap_message m)
 {
     kap_node_charge(n, (int64_t)m.bytes);
     return m;
@@ -14,7 +14,7 @@ struct kap_message kap_message_point(struct kap_node *n, const struct kap_point 
 {
     struct kap_message m = { .kind = KAP_MESSAGE_POINT, .point = kap_point_copy(p) };
     m.bytes = kap_point_bytes(m.point);
-    return charged(n, m);
+    return charge_message(n, m);
 }
 
 struct kap_message kap_message_batch(struct kap_node *n, struct kap_batch *b)
@@ -26,7 +26,7 @@ struct kap_message kap_message_batch(struct kap_node *n, struct kap_batch *b)
     m.bytes = sizeof *m.batch + m.batch->cap * sizeof(void *);
     for (size_t i = 0; i < m.batch->n; i++)
         m.bytes += kap_point_bytes(m.batch->points[i]);
-    return charged(n, m);
+    return charge_message(n, m);
 }
 
 struct kap_message kap_message_barrier(struct kap_node *n, const struct kap_barrier *b)
@@ -117,7 +117,7 @@ void kap_message_emit(struct kap_node *n, const struct kap_message *m)
         kap_emit_point(n, m->point);
 }
 
-int64_t kap_idle_ns(const struct kap_graph_node *node, int64_t set_ns)
+int64_t kap_parent_idle_limit_ns(const struct kap_graph_node *node, int64_t set_ns)
 {
     int64_t longest_ns = 0, sum_ns;
     for (size_t i = 0; i < node->nparents; i++)
@@ -127,11 +127,12 @@ int64_t kap_idle_ns(const struct kap_graph_node *node, int64_t set_ns)
     return __builtin_add_overflow(longest_ns, KAP_MINUTE, &sum_ns) ? INT64_MAX : sum_ns;
 }
 
-bool kap_group_ended(const struct kap_node *n, const uint8_t *stays, const struct kap_group *g)
+bool kap_group_has_ended(const struct kap_node *n, const uint8_t *statuses, const struct kap_group *g)
 {
     const struct kap_graph_node *gn = kap_node_graph(n);
     for (size_t i = 0; i < gn->nparents; i++)
-        if (stays[i] == KAP_STAY_HERE || (stays[i] == KAP_STAY_NONE && kap_node_group_may_come(n, gn->parents[i], g)))
+        if (statuses[i] == KAP_GROUP_ACTIVE ||
+            (statuses[i] == KAP_GROUP_UNSEEN && kap_node_group_may_come(n, gn->parents[i], g)))
             return false;
     return true;
 }

@@ -28,13 +28,13 @@ void kap_message_emit(struct kap_node *n, const struct kap_message *m);
 void kap_message_rename(struct kap_node *n, struct kap_message *m, const struct kap_sym *name);
 
 /* What a parent has to do with a group. It is gone below when all that had it, or are about to, have ended it. */
-enum kap_stay { KAP_STAY_NONE, KAP_STAY_HERE, KAP_STAY_OVER };
+enum kap_group_status { KAP_GROUP_UNSEEN, KAP_GROUP_ACTIVE, KAP_GROUP_ENDED };
 /* `stays` is by parent. */
-bool kap_group_ended(const struct kap_node *n, const uint8_t *stays, const struct kap_group *g);
+bool kap_group_has_ended(const struct kap_node *n, const uint8_t *statuses, const struct kap_group *g);
 
 /* A parent from which nothing has come for so long, by the data's time of the others, is not waited for any more. `set_ns`:
  * what the script says; 0: a minute longer than the parents' nodes let pass between two messages. */
-int64_t kap_idle_ns(const struct kap_graph_node *node, int64_t set_ns);
+int64_t kap_parent_idle_limit_ns(const struct kap_graph_node *node, int64_t set_ns);
 
 void kap_snap_message(struct kap_snap *w, const struct kap_message *m);
 bool kap_snap_get_message(struct kap_snap *r, struct kap_node *n, struct kap_message *m); /* false when bad */

@@ -8,25 +8,25 @@ struct acc {
     struct kap_samples samples;
 };
 
-struct ranked {
+struct indexed_sample {
     struct kap_sample sample;
     size_t index;
 };
 
-static int by_int(const void *a, const void *b)
+static int compare_ints(const void *a, const void *b)
 {
-    const struct ranked *x = a, *y = b;
+    const struct indexed_sample *x = a, *y = b;
     return x->sample.i < y->sample.i ? -1 : x->sample.i > y->sample.i;
 }
 
-static int by_float(const void *a, const void *b)
+static int compare_floats(const void *a, const void *b)
 {
-    const struct ranked *x = a, *y = b;
+    const struct indexed_sample *x = a, *y = b;
     return x->sample.f < y->sample.f ? -1 : x->sample.f > y->sample.f;
 }
 
 /* Nearest rank, no interpolation; nothing when the rank is out of range. */
-static bool rank_of(const struct kap_reduce_config *c, size_t n, size_t *ret)
+static bool compute_rank(const struct kap_reduce_config *c, size_t n, size_t *ret)
 {
     const double rank = floor((double)n * c->percent / 100.0 + 0.5) - 1;
     if (!(rank >= 0) || rank >= (double)n)
@@ -35,26 +35,27 @@ static bool rank_of(const struct kap_reduce_config *c, size_t n, size_t *ret)
     return true;
 }
 
-static bool choose(void *acc, const struct kap_reduce_config *c, size_t *ret)
+static bool choose_point(void *acc, const struct kap_reduce_config *c, size_t *ret)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;
     size_t rank;
-    if (!rank_of(c, s->n, &rank))
+    if (!compute_rank(c, s->n, &rank))
         return false;
-    struct ranked *v = KAP_ARRAY(struct ranked, s->n);
+    struct indexed_sample *v = KAP_ARRAY(struct indexed_sample, s->n);
     for (size_t i = 0; i < s->n; i++)
-        v[i] = (struct ranked){ s->v[i], i };
-    kap_sort_stable(v, s->n, sizeof *v, s->type == KAP_INT ? by_int : by_float);
+        v[i] = (struct indexed_sample){ s->v[i], i };
+    kap_sort_stable(v, s->n, sizeof *v, s->type == KAP_INT ? compare_ints : compare_floats);
     *ret = v[rank].index;
     kap_free(v);
     return true;
 }
 
-static bool pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
+static bool pick_from_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                             size_t *ret)
 {
     struct kap_quickselect o;
     size_t rank;
-    if (!rank_of(c, col->ring->n, &rank))
+    if (!compute_rank(c, col->ring->n, &rank))
         return false;
     kap_quickselect_begin(&o, col);
     *ret = kap_quickselect_index(&o, rank);
@@ -65,21 +66,21 @@ static bool pick(void *acc, const struct kap_reduce_config *c, const struct kap_
 static const struct kap_reducer reducer = {
     .name = "percentile",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .selector = true,
+    .is_selector = true,
     .keeps_points = true,
     .reset = kap_samples_reset,
     .add = kap_samples_add,
     .to_floats = kap_samples_to_floats,
-    .choose = choose,
-    .pick_column = pick,
+    .choose = choose_point,
+    .pick_column = pick_from_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
     .done = kap_samples_done,
     .save = kap_samples_save,
     .load = kap_samples_load,
 };
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct kap_reduce_config *c = config;
     KAP_TRY(kap_reduce_args_n(c, arena, args, nargs, 2, err));
@@ -88,5 +89,5 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-KAP_REDUCE_NODE(percentile, "percentile", KAP_EDGE_STREAM, "(field string, percentile float)", args,
+KAP_REDUCE_NODE(percentile, "percentile", KAP_EDGE_STREAM, "(field string, percentile float)", parse_args,
                 "The point at the given percentile of a field's values, by nearest rank.");

@@ -3,7 +3,7 @@
 #include "base/cron.h"
 #include "stream/nodes/nodes.h"
 
-static bool known_fill(struct kap_str s)
+static bool is_valid_fill(struct kap_str s)
 {
     return kap_str_is(s, "null") || kap_str_is(s, "none") || kap_str_is(s, "previous") || kap_str_is(s, "linear");
 }
@@ -25,20 +25,21 @@ enum kap_status kap_query_check_schedule(int64_t every_ns, struct kap_str cron_t
     return KAP_OK;
 }
 
-static enum kap_status set_up(const struct kap_query *q, struct kap_influxql *influxql, struct kap_error *err)
+static enum kap_status apply_properties(const struct kap_query *q, struct kap_influxql *influxql, struct kap_error *err)
 {
     if (q->ntimes > 1)
         return kap_fail(err, KAP_EINVAL, "groupBy cannot have more than one time dimension");
-    if (q->group_by.odd)
-        return kap_fail(err, KAP_EINVAL, "invalid dimension type:%s, must be string or time.Duration", q->group_by.odd);
-    KAP_TRY(kap_influxql_group_by(influxql, q->dims, q->ndims, err));
+    if (q->group_by.invalid_type)
+        return kap_fail(err, KAP_EINVAL, "invalid dimension type:%s, must be string or time.Duration",
+                        q->group_by.invalid_type);
+    KAP_TRY(kap_influxql_set_group_by(influxql, q->dims, q->ndims, err));
     KAP_TRY(kap_influxql_check_interval(influxql, true, err));
     if (q->align_group)
         kap_influxql_align_group(influxql);
-    if (q->fill.type == KAP_STRING && !known_fill(q->fill.s))
+    if (q->fill.type == KAP_STRING && !is_valid_fill(q->fill.s))
         return kap_fail(err, KAP_EINVAL, "unexpected fill option %.*s", KAP_STR_ARG(q->fill.s));
     if (q->fill.type != KAP_MISSING)
-        KAP_TRY(kap_influxql_fill(influxql, q->fill, err));
+        KAP_TRY(kap_influxql_set_fill(influxql, q->fill, err));
     return kap_query_check_schedule(q->every_ns, q->cron, err);
 }
 
@@ -46,7 +47,7 @@ enum kap_status kap_query_parse(const struct kap_query *q, struct kap_influxql *
 {
     struct kap_influxql *influxql;
     KAP_TRY(kap_influxql_parse(q->text, &influxql, err));
-    const enum kap_status st = set_up(q, influxql, err);
+    const enum kap_status st = apply_properties(q, influxql, err);
     if (st == KAP_OK)
         *ret = influxql;
     else
@@ -54,7 +55,7 @@ enum kap_status kap_query_parse(const struct kap_query *q, struct kap_influxql *
     return st;
 }
 
-static bool is_own(const struct kap_influxql_source *s, const struct kap_dbrp *dbrps, size_t n)
+static bool is_allowed_source(const struct kap_influxql_source *s, const struct kap_dbrp *dbrps, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (kap_str_eq(dbrps[i].db, s->db) && kap_str_eq(dbrps[i].rp, s->rp))
@@ -68,7 +69,7 @@ enum kap_status kap_query_check_dbrps(const struct kap_influxql *q, const struct
     size_t nsources;
     const struct kap_influxql_source *sources = kap_influxql_sources(q, &nsources);
     for (size_t i = 0; i < nsources; i++)
-        if (!is_own(&sources[i], dbrps, n))
+        if (!is_allowed_source(&sources[i], dbrps, n))
             return kap_fail(err, KAP_EINVAL, "batch query is not allowed to request data from \"%.*s\".\"%.*s\"",
                             KAP_STR_ARG(sources[i].db), KAP_STR_ARG(sources[i].rp));
     return KAP_OK;
@@ -85,14 +86,14 @@ static enum kap_status check_sources(const struct kap_influxql *q, const struct 
     return g->ndbrps ? kap_query_check_dbrps(q, g->dbrps, g->ndbrps, err) : KAP_OK; /* else they are not known yet */
 }
 
-static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *influxql;
     KAP_TRY(kap_query_parse(node->config, &influxql, err));
     enum kap_status st = check_sources(influxql, node->graph, err);
     if (st == KAP_OK)
         st = kap_influxql_check_interval(influxql, false, err);
-    if (st == KAP_OK && kap_influxql_lost_groups(influxql))
+    if (st == KAP_OK && kap_influxql_drops_group_by(influxql))
         st = kap_fail(err, KAP_EINVAL, "the GROUP BY of the query has no effect, use .groupBy()");
     kap_influxql_free(influxql);
     return st;
@@ -117,8 +118,8 @@ static enum kap_status open_query(struct kap_node *n, void *state, struct kap_er
     return KAP_OK;
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, "query", err));
     if (nargs != 1)
@@ -128,7 +129,7 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
 }
 
 /* A list beside other dimensions stands for what is in it. */
-static const struct kap_arg *open_lists(struct kap_arena *arena, const struct kap_arg *args, size_t *nargs)
+static const struct kap_arg *flatten_lists(struct kap_arena *arena, const struct kap_arg *args, size_t *nargs)
 {
     size_t n = 0;
     for (size_t i = 0; i < *nargs; i++)
@@ -136,9 +137,9 @@ static const struct kap_arg *open_lists(struct kap_arena *arena, const struct ka
     struct kap_arg *all = KAP_ARENA_ARRAY(arena, struct kap_arg, n + 1);
     n = 0;
     for (size_t i = 0; i < *nargs; i++) {
-        const bool list = args[i].kind == KAP_ARG_LIST;
-        for (size_t k = 0; k < (list ? args[i].nlist : 1); k++)
-            all[n++] = list ? args[i].list[k] : args[i];
+        const bool is_list = args[i].kind == KAP_ARG_LIST;
+        for (size_t k = 0; k < (is_list ? args[i].nlist : 1); k++)
+            all[n++] = is_list ? args[i].list[k] : args[i];
     }
     *nargs = n;
     return all;
@@ -148,15 +149,15 @@ static enum kap_status set_group_by(void *config, struct kap_arena *arena, const
                                     struct kap_error *err)
 {
     struct kap_query *q = config;
-    args = open_lists(arena, args, &nargs);
+    args = flatten_lists(arena, args, &nargs);
     struct kap_arg *tags = KAP_ARENA_ARRAY(arena, struct kap_arg, nargs + 1);
     size_t ntags = 0;
     q->ntimes = q->ndims = 0;
     q->dims = KAP_ARENA_ARRAY(arena, struct kap_influxql_dim, nargs);
     for (size_t i = 0; i < nargs; i++) {
         struct kap_influxql_dim *d = &q->dims[q->ndims++];
-        const bool duration = args[i].kind == KAP_ARG_VALUE && args[i].value.type == KAP_DURATION;
-        if (args[i].kind == KAP_ARG_TIME || duration) {
+        const bool is_duration = args[i].kind == KAP_ARG_VALUE && args[i].value.type == KAP_DURATION;
+        if (args[i].kind == KAP_ARG_TIME || is_duration) {
             q->ntimes++;
             *d = (struct kap_influxql_dim){ KAP_INFLUXQL_TIME, KAP_STR(""), args[i].value.i, args[i].offset_ns };
             continue;
@@ -232,21 +233,21 @@ static const struct kap_prop props[] = {
 const char *const kap_query_counters[] = {
     [KAP_QUERY_BATCHES] = "batches_queried", [KAP_QUERY_POINTS] = "points_queried", NULL
 };
-static int64_t interval_ns(const struct kap_graph_node *node)
+static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct kap_query *q = node->config;
     return q->cron.n ? INT64_MAX : q->every_ns;
 }
 
-static int64_t span_ns(const struct kap_graph_node *node)
+static int64_t get_span_ns(const struct kap_graph_node *node)
 {
     return ((const struct kap_query *)node->config)->period_ns;
 }
 
 static const struct kap_node_run run = {
     .open = open_query,
-    .interval_ns = interval_ns,
-    .span_ns = span_ns,
+    .interval_ns = get_interval_ns,
+    .span_ns = get_span_ns,
     .variant = kap_absent_variant,
     .load = kap_absent_skip_state,
     .counters = kap_query_counters,
@@ -261,8 +262,8 @@ const struct kap_node_type kap_node_query = {
     .wants = KAP_EDGE_BATCH,
     .provides = KAP_EDGE_BATCH,
     .config_size = sizeof(struct kap_query),
-    .args = args,
+    .args = parse_args,
     .props = props,
-    .precheck = precheck,
+    .precheck = precheck_config,
     .run = &run,
 };

@@ -3,7 +3,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 
-static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_query_flux *q = node->config;
     return kap_query_check_schedule(q->every_ns, q->cron, err);
@@ -15,8 +15,8 @@ static enum kap_status open_query(struct kap_node *n, void *state, struct kap_er
     return kap_query_check_schedule(q->every_ns, q->cron, err);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, "queryFlux", err));
     if (nargs != 1)
@@ -50,7 +50,7 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static int64_t interval_ns(const struct kap_graph_node *node)
+static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct kap_query_flux *q = node->config;
     return q->cron.n ? INT64_MAX : q->every_ns;
@@ -58,7 +58,7 @@ static int64_t interval_ns(const struct kap_graph_node *node)
 
 static const struct kap_node_run run = {
     .open = open_query,
-    .interval_ns = interval_ns,
+    .interval_ns = get_interval_ns,
     .variant = kap_absent_variant,
     .load = kap_absent_skip_state,
     .counters = kap_query_counters,
@@ -73,8 +73,8 @@ const struct kap_node_type kap_node_query_flux = {
     .wants = KAP_EDGE_BATCH,
     .provides = KAP_EDGE_BATCH,
     .config_size = sizeof(struct kap_query_flux),
-    .args = args,
+    .args = parse_args,
     .props = props,
-    .precheck = precheck,
+    .precheck = precheck_config,
     .run = &run,
 };

@@ -1,10 +1,10 @@
 #include "stream/nodes/quickselect.h"
 #include "base/mem.h"
 
-enum { SMALL = 16 };
+enum { SORT_THRESHOLD = 16 };
 
 /* The bits as an unsigned number of the same order. */
-static uint64_t key_of(union kap_ring_cell v, enum kap_type type)
+static uint64_t make_key(union kap_ring_cell v, enum kap_type type)
 {
     uint64_t u;
     if (type == KAP_FLOAT)
@@ -25,7 +25,7 @@ void kap_quickselect_begin(struct kap_quickselect *o, const struct kap_reduce_co
     for (struct kap_ring_span span = { 0 }; kap_ring_next_span(col->ring, col->key, &span);)
         for (uint32_t i = 0; i < span.n; i++, at++) {
             o->v[at] = span.v[i];
-            o->keys[at] = key_of(span.v[i], col->type);
+            o->keys[at] = make_key(span.v[i], col->type);
         }
 }
 
@@ -36,7 +36,7 @@ void kap_quickselect_done(struct kap_quickselect *o)
     *o = (struct kap_quickselect){ 0 };
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
     const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return x < y ? -1 : x > y;
@@ -52,8 +52,8 @@ static uint64_t median_of_3(uint64_t a, uint64_t b, uint64_t c)
 static uint64_t select_key(uint64_t *keys, size_t n, size_t k)
 {
     size_t low = 0, high = n; /* [low, high) is not in order yet */
-    unsigned left = 2 * (64 - (unsigned)__builtin_clzll(n | 1));
-    while (high - low > SMALL && left--) {
+    unsigned rounds_left = 2 * (64 - (unsigned)__builtin_clzll(n | 1));
+    while (high - low > SORT_THRESHOLD && rounds_left--) {
         const uint64_t pivot = median_of_3(keys[low], keys[low + (high - low) / 2], keys[high - 1]);
         size_t i = low, j = high - 1;
         for (;;) {
@@ -73,17 +73,17 @@ static uint64_t select_key(uint64_t *keys, size_t n, size_t k)
         else
             low = split;
     }
-    qsort(keys + low, high - low, sizeof *keys, by_key);
+    qsort(keys + low, high - low, sizeof *keys, compare_keys);
     return keys[k];
 }
 
 size_t kap_quickselect_index(struct kap_quickselect *o, size_t rank)
 {
     const uint64_t key = select_key(o->keys, o->n, rank);
-    size_t before = 0, index = 0;
+    size_t nsmaller = 0, index = 0;
     for (size_t i = 0; i < o->n; i++)
-        before += o->keys[i] < key;
-    for (size_t equal = rank - before;; index++)
-        if (key_of(o->v[index], o->type) == key && equal-- == 0)
+        nsmaller += o->keys[i] < key;
+    for (size_t equal_to_skip = rank - nsmaller;; index++)
+        if (make_key(o->v[index], o->type) == key && equal_to_skip-- == 0)
             return index;
 }

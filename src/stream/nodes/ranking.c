@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 /* > 0: a ranks above b. Of equal values the earlier point does. */
-static int rank_cmp(const struct kap_ranked *a, const struct kap_ranked *b, int sign)
+static int compare_ranks(const struct kap_ranked *a, const struct kap_ranked *b, int sign)
 {
     int c = 0;
     if (a->v.type == KAP_INT)
@@ -18,7 +18,7 @@ static int rank_cmp(const struct kap_ranked *a, const struct kap_ranked *b, int 
     return a->seq < b->seq ? 1 : -1;
 }
 
-static void forget(struct kap_ranked *x)
+static void release_entry(struct kap_ranked *x)
 {
     kap_tags_unref(x->tags);
     kap_free(x->key);
@@ -28,7 +28,7 @@ void kap_ranking_reset(void *acc, const struct kap_reduce_config *c, enum kap_ty
 {
     struct kap_ranking *r = acc;
     for (size_t i = 0; i < r->n; i++)
-        forget(&r->v[i]);
+        release_entry(&r->v[i]);
     r->n = 0;
     r->seq = 0;
 }
@@ -48,7 +48,7 @@ void kap_ranking_done(void *acc)
     *r = (struct kap_ranking){ 0 };
 }
 
-static void swap(struct kap_ranked *a, struct kap_ranked *b)
+static void swap_entries(struct kap_ranked *a, struct kap_ranked *b)
 {
     const struct kap_ranked t = *a;
     *a = *b;
@@ -57,8 +57,8 @@ static void swap(struct kap_ranked *a, struct kap_ranked *b)
 
 static void sift_up(struct kap_ranking *r, int sign)
 {
-    for (size_t i = r->n - 1; i > 0 && rank_cmp(&r->v[i], &r->v[(i - 1) / 2], sign) < 0; i = (i - 1) / 2)
-        swap(&r->v[i], &r->v[(i - 1) / 2]);
+    for (size_t i = r->n - 1; i > 0 && compare_ranks(&r->v[i], &r->v[(i - 1) / 2], sign) < 0; i = (i - 1) / 2)
+        swap_entries(&r->v[i], &r->v[(i - 1) / 2]);
 }
 
 static void sift_down(struct kap_ranking *r, size_t i, int sign)
@@ -66,17 +66,17 @@ static void sift_down(struct kap_ranking *r, size_t i, int sign)
     for (;;) {
         size_t worst = i;
         for (size_t child = 2 * i + 1; child <= 2 * i + 2 && child < r->n; child++)
-            if (rank_cmp(&r->v[child], &r->v[worst], sign) < 0)
+            if (compare_ranks(&r->v[child], &r->v[worst], sign) < 0)
                 worst = child;
         if (worst == i)
             return;
-        swap(&r->v[i], &r->v[worst]);
+        swap_entries(&r->v[i], &r->v[worst]);
         i = worst;
     }
 }
 
 /* The values that the point has under the further names, each with its length, so that no two lists look alike. */
-static void add_key(struct kap_ranked *x, const struct kap_strings *names, const struct kap_point *p)
+static void set_key(struct kap_ranked *x, const struct kap_strings *names, const struct kap_point *p)
 {
     struct kap_buf b = { 0 };
     for (size_t i = 0; i < names->n; i++) {
@@ -110,38 +110,38 @@ enum kap_reduce_choice kap_ranking_add(struct kap_ranking *r, const struct kap_r
         return KAP_REDUCE_PASS;
     kap_tags_ref(x.tags);
     if (c->fields_and_tags.n)
-        add_key(&x, &c->fields_and_tags, p);
-    const size_t same = find_key(r, &x);
-    if (same == r->n && r->n < (size_t)c->n) {
+        set_key(&x, &c->fields_and_tags, p);
+    const size_t same_key_index = find_key(r, &x);
+    if (same_key_index == r->n && r->n < (size_t)c->n) {
         KAP_GROW(r->v, r->cap, r->n + 1);
         r->v[r->n++] = x;
         sift_up(r, sign);
         return KAP_REDUCE_PASS;
     }
-    const size_t at = same < r->n ? same : 0; /* whose place it may take */
-    if (rank_cmp(&x, &r->v[at], sign) > 0) {
-        swap(&x, &r->v[at]);
+    const size_t at = same_key_index < r->n ? same_key_index : 0; /* whose place it may take */
+    if (compare_ranks(&x, &r->v[at], sign) > 0) {
+        swap_entries(&x, &r->v[at]);
         sift_down(r, at, sign);
     }
-    forget(&x);
+    release_entry(&x);
     return KAP_REDUCE_PASS;
 }
 
-static int by_time(const void *a, const void *b, void *sign)
+static int compare_for_output(const void *a, const void *b, void *sign)
 {
     const struct kap_ranked *x = a, *y = b;
     if (x->time_ns != y->time_ns)
         return x->time_ns < y->time_ns ? -1 : 1;
-    return -rank_cmp(x, y, *(const int *)sign);
+    return -compare_ranks(x, y, *(const int *)sign);
 }
 
 void kap_ranking_emit(struct kap_ranking *r, struct kap_results *out, int sign)
 {
     if (r->n > 1)
-        qsort_r(r->v, r->n, sizeof *r->v, by_time, &sign);
+        qsort_r(r->v, r->n, sizeof *r->v, compare_for_output, &sign);
     for (size_t i = 0; i < r->n; i++)
-        kap_results_add(out, (struct kap_reduced){
-                                 .v = r->v[i].v, .timed = true, .time_ns = r->v[i].time_ns, .tags = r->v[i].tags });
+        kap_results_add(out, (struct kap_reduce_result){
+                                 .v = r->v[i].v, .has_time = true, .time_ns = r->v[i].time_ns, .tags = r->v[i].tags });
 }
 
 void kap_ranking_save(const void *acc, struct kap_snap *w)

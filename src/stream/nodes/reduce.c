@@ -8,10 +8,10 @@
 /* 1 kept points one by one, 2 had no further names in top and bottom, 3 did not know late points in elapsed. */
 enum { SNAPSHOT_VERSION = 4 };
 
-#define IS_NAN "its value is NaN"
-#define NO_RESULT "the function needs more points with earlier times"
+#define REASON_NAN "its value is NaN"
+#define REASON_NO_RESULT "the function needs more points with earlier times"
 
-void kap_results_add(struct kap_results *r, struct kap_reduced v)
+void kap_results_add(struct kap_results *r, struct kap_reduce_result v)
 {
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = v;
@@ -21,11 +21,11 @@ enum kap_status kap_reduce_open(struct kap_node *n, void *state, struct kap_erro
 {
     struct kap_reduce_state *s = state;
     s->cfg = kap_node_config(n);
-    s->r = s->cfg->reducer;
+    s->reducer = s->cfg->reducer;
     s->field = kap_sym(s->cfg->field);
     s->as = kap_sym(s->cfg->as);
-    s->needs_type = s->r->has_typed_zero && kap_zero_needs_type(kap_node_graph(n));
-    if (s->r->selector) {
+    s->needs_type = s->reducer->has_typed_zero && kap_zero_needs_type(kap_node_graph(n));
+    if (s->reducer->is_selector) {
         kap_columns_pass(kap_node_graph(n), &s->keep, s->as);
         kap_columns_add(&s->keep, s->field);
     }
@@ -45,57 +45,57 @@ void kap_reduce_group_close(struct kap_node *n, void *state, void *gs, struct ka
     const struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     kap_field_buf_done(&g->chosen);
-    kap_buf_done(&g->text);
+    kap_buf_done(&g->chosen_text);
     kap_tags_unref(g->chosen_tags);
     kap_ring_done(&g->ring);
-    if (s->r->done)
-        s->r->done(g->acc);
+    if (s->reducer->done)
+        s->reducer->done(g->acc);
 }
 
 /* The type of the field decides which form of the function is used until the next reset. */
-static bool realize(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
-                    const struct kap_value *v, const struct kap_group *kg)
+static bool init_accumulator(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
+                             const struct kap_value *v, const struct kap_group *kg)
 {
     if (!v || v->type == KAP_MISSING) {
         kap_node_error(n, kg, "failed to realize reduce context from fields: field \"%s\" missing from point",
                        s->field->s);
         return false;
     }
-    if (!(s->r->accepts & KAP_ACCEPT(v->type))) {
+    if (!(s->reducer->accepts & KAP_ACCEPT(v->type))) {
         kap_node_error(n, kg,
                        "failed to realize reduce context from fields: invalid influxql func %s with field %s: "
                        "cannot apply %s to %s field",
-                       s->r->name, s->field->s, s->r->name, kap_go_type(v->type));
+                       s->reducer->name, s->field->s, s->reducer->name, kap_go_type(v->type));
         return false;
     }
     g->type = v->type;
     kap_ring_done(&g->ring);
-    s->r->reset(g->acc, s->cfg, v->type);
+    s->reducer->reset(g->acc, s->cfg, v->type);
     return true;
 }
 
 /* One in a window would make all of its sums and bounds undefined, and no alert could come of them. */
-static bool is_undefined(const struct kap_reduce_state *s, const struct kap_value *v)
+static bool is_skipped_nan(const struct kap_reduce_state *s, const struct kap_value *v)
 {
-    return v && v->type == KAP_FLOAT && isnan(v->f) && !s->r->takes_all;
+    return v && v->type == KAP_FLOAT && isnan(v->f) && !s->reducer->ignores_values;
 }
 
-static void choose(struct kap_reduce_group *g, const struct kap_point *p)
+static void store_chosen_point(struct kap_reduce_group *g, const struct kap_point *p)
 {
-    size_t need = 0;
+    size_t text_bytes = 0;
     for (uint32_t i = 0; i < p->nfields; i++)
         if (p->fields[i].v.type == KAP_STRING)
-            need += p->fields[i].v.s.n;
+            text_bytes += p->fields[i].v.s.n;
     kap_field_buf_copy(&g->chosen, p->fields, p->nfields);
-    kap_buf_reset(&g->text);
-    (void)kap_buf_reserve(&g->text, need);
+    kap_buf_reset(&g->chosen_text);
+    (void)kap_buf_reserve(&g->chosen_text, text_bytes);
     for (uint32_t i = 0; i < g->chosen.n; i++) {
         struct kap_value *v = &g->chosen.v[i].v;
         if (v->type != KAP_STRING)
             continue;
-        const size_t at = g->text.n;
-        kap_buf_add(&g->text, v->s);
-        v->s.p = g->text.p ? g->text.p + at : "";
+        const size_t at = g->chosen_text.n;
+        kap_buf_add(&g->chosen_text, v->s);
+        v->s.p = g->chosen_text.p ? g->chosen_text.p + at : "";
     }
     kap_tags_ref(p->tags);
     kap_tags_unref(g->chosen_tags);
@@ -104,7 +104,7 @@ static void choose(struct kap_reduce_group *g, const struct kap_point *p)
 }
 
 /* Integers and floats of one field go together, as floats. */
-static bool mix_numbers(const struct kap_reducer *r, struct kap_reduce_group *g, struct kap_value *v)
+static bool promote_to_floats(const struct kap_reducer *r, struct kap_reduce_group *g, struct kap_value *v)
 {
     if ((v->type != KAP_INT && v->type != KAP_FLOAT) || (g->type != KAP_INT && g->type != KAP_FLOAT))
         return false;
@@ -115,8 +115,8 @@ static bool mix_numbers(const struct kap_reducer *r, struct kap_reduce_group *g,
     return true;
 }
 
-static void add(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
-                const struct kap_value *given, const struct kap_point *p, const char *what)
+static void add_value(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
+                      const struct kap_value *given, const struct kap_point *p, const char *error_prefix)
 {
     struct kap_value copy, *v = NULL;
     if (given) {
@@ -124,22 +124,23 @@ static void add(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduc
         v = &copy;
     }
     if (!v) {
-        kap_node_error(n, p->group, "%s: field %s missing from point cannot aggregate", what, s->field->s);
-    } else if (v->type != g->type && !mix_numbers(s->r, g, v)) {
-        kap_node_error(n, p->group, "%s: field %s has wrong type: got %s exp %s", what, s->field->s,
+        kap_node_error(n, p->group, "%s: field %s missing from point cannot aggregate", error_prefix, s->field->s);
+    } else if (v->type != g->type && !promote_to_floats(s->reducer, g, v)) {
+        kap_node_error(n, p->group, "%s: field %s has wrong type: got %s exp %s", error_prefix, s->field->s,
                        kap_go_type(v->type), kap_go_type(g->type));
     } else {
-        if (s->r->add(g->acc, s->cfg, *v, p) == KAP_REDUCE_CHOOSE)
-            choose(g, p);
-        if (s->r->keeps_points)
+        if (s->reducer->add(g->acc, s->cfg, *v, p) == KAP_REDUCE_CHOOSE)
+            store_chosen_point(g, p);
+        if (s->reducer->keeps_points)
             kap_ring_push(&g->ring, p, &s->keep);
     }
 }
 
-static int64_t time_of(const struct kap_reduce_state *s, const struct kap_reduce_group *g, bool timed, int64_t time_ns)
+static int64_t get_result_time(const struct kap_reduce_state *s, const struct kap_reduce_group *g, bool has_time,
+                               int64_t time_ns)
 {
-    const bool own = s->cfg->point_times || s->r->transform || s->r->point_times;
-    return own && timed ? time_ns : g->time_ns;
+    const bool uses_own_time = s->cfg->point_times || s->reducer->is_transform || s->reducer->keeps_own_times;
+    return uses_own_time && has_time ? time_ns : g->time_ns;
 }
 
 /* A selector's point, whose fields stand in s->fields. */
@@ -154,7 +155,7 @@ static void emit_chosen(struct kap_node *n, struct kap_reduce_state *s, const st
         }
     }
     const struct kap_point q = {
-        .time_ns = time_of(s, g, true, time_ns),
+        .time_ns = get_result_time(s, g, true, time_ns),
         .db = kap_sym_empty,
         .rp = kap_sym_empty,
         .name = g->name,
@@ -180,9 +181,9 @@ static bool emit_indexed(struct kap_node *n, struct kap_reduce_state *s, const s
 static void emit_selected(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                           struct kap_group *kg)
 {
-    if (s->r->keeps_points) {
+    if (s->reducer->keeps_points) {
         size_t index;
-        if (!s->r->choose(g->acc, s->cfg, &index) || !emit_indexed(n, s, g, kg, &g->ring, index))
+        if (!s->reducer->choose(g->acc, s->cfg, &index) || !emit_indexed(n, s, g, kg, &g->ring, index))
             return;
     } else {
         if (!g->chosen_tags)
@@ -196,14 +197,14 @@ static void emit_selected(struct kap_node *n, struct kap_reduce_state *s, struct
 }
 
 /* The tags of a result's point, with those of the group that the point lacks. A reference. */
-static const struct kap_tags *merged_tags(const struct kap_tags *group, const struct kap_tags *tags)
+static const struct kap_tags *merge_tags(const struct kap_tags *group, const struct kap_tags *tags)
 {
     if (!tags || tags->n == 0)
         return kap_tags_ref(group);
-    bool whole = true;
-    for (uint32_t i = 0; i < group->n && whole; i++)
-        whole = kap_tags_get(tags, group->v[i].key) != NULL;
-    if (whole)
+    bool has_all_group_tags = true;
+    for (uint32_t i = 0; i < group->n && has_all_group_tags; i++)
+        has_all_group_tags = kap_tags_get(tags, group->v[i].key) != NULL;
+    if (has_all_group_tags)
         return kap_tags_ref(tags);
     struct kap_tag_buf b = { 0 };
     kap_tag_buf_copy(&b, group);
@@ -214,13 +215,13 @@ static const struct kap_tags *merged_tags(const struct kap_tags *group, const st
     return ret;
 }
 
-static struct kap_point result_point(struct kap_reduce_state *s, const struct kap_reduce_group *g, struct kap_group *kg,
-                                     const struct kap_reduced *r)
+static struct kap_point make_result_point(struct kap_reduce_state *s, const struct kap_reduce_group *g,
+                                          struct kap_group *kg, const struct kap_reduce_result *r)
 {
     s->fields.n = 0;
     kap_field_buf_add(&s->fields, s->as, r->v);
     return (struct kap_point){
-        .time_ns = time_of(s, g, r->timed, r->time_ns),
+        .time_ns = get_result_time(s, g, r->has_time, r->time_ns),
         .db = kap_sym_empty,
         .rp = kap_sym_empty,
         .name = g->name,
@@ -237,13 +238,13 @@ static void emit_batch(struct kap_node *n, struct kap_reduce_state *s, struct ka
         .time_ns = g->time_ns, .name = g->name, .group = kg, .size_hint = (uint32_t)s->results.n
     };
     for (size_t i = 0; i < s->results.n; i++) {
-        const int64_t t_ns = time_of(s, g, s->results.v[i].timed, s->results.v[i].time_ns);
+        const int64_t t_ns = get_result_time(s, g, s->results.v[i].has_time, s->results.v[i].time_ns);
         b.time_ns = KAP_MAX(b.time_ns, t_ns);
     }
     kap_emit_begin(n, &b);
     for (size_t i = 0; i < s->results.n; i++) {
-        struct kap_point q = result_point(s, g, kg, &s->results.v[i]);
-        q.tags = merged_tags(kg->tags, s->results.v[i].tags);
+        struct kap_point q = make_result_point(s, g, kg, &s->results.v[i]);
+        q.tags = merge_tags(kg->tags, s->results.v[i].tags);
         kap_emit_batch_point(n, &q);
         kap_tags_unref(q.tags);
     }
@@ -253,47 +254,48 @@ static void emit_batch(struct kap_node *n, struct kap_reduce_state *s, struct ka
 static void emit_results(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                          struct kap_group *kg)
 {
-    if (kap_node_graph(n)->edge == KAP_EDGE_BATCH && !s->r->transform) {
+    if (kap_node_graph(n)->edge == KAP_EDGE_BATCH && !s->reducer->is_transform) {
         emit_batch(n, s, g, kg);
     } else if (s->results.n == 1) {
-        const struct kap_point q = result_point(s, g, kg, &s->results.v[0]);
+        const struct kap_point q = make_result_point(s, g, kg, &s->results.v[0]);
         kap_emit_point(n, &q);
-    } else if (s->r->transform) {
-        kap_node_note_dropped(n, 1, NO_RESULT);
+    } else if (s->reducer->is_transform) {
+        kap_node_note_dropped(n, 1, REASON_NO_RESULT);
     }
 }
 
-static void emit(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
+static void compute_and_emit(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
+                             struct kap_group *kg)
 {
-    if (s->r->selector) {
+    if (s->reducer->is_selector) {
         emit_selected(n, s, g, kg);
         return;
     }
-    s->results.n = s->results.unused = 0;
+    s->results.n = s->results.unused_points = 0;
     if (!s->results.failure)
-        s->r->emit(g->acc, s->cfg, &s->results);
+        s->reducer->emit(g->acc, s->cfg, &s->results);
     if (s->results.failure)
         kap_node_fail(n, "%s", s->results.failure);
-    if (s->results.unused)
-        kap_node_note_dropped(n, s->results.unused,
+    if (s->results.unused_points)
+        kap_node_note_dropped(n, s->results.unused_points,
                               "it is no further step of the series, or the series is too short or long");
     emit_results(n, s, g, kg);
 }
 
-static void reset(struct kap_reduce_group *g, int64_t time_ns)
+static void reset_group(struct kap_reduce_group *g, int64_t time_ns)
 {
     g->time_ns = time_ns;
     g->type = KAP_MISSING;
-    g->size = 0;
+    g->batch_points = 0;
     kap_tags_unref(g->chosen_tags);
     g->chosen_tags = NULL;
 }
 
-static void start(struct kap_reduce_group *g, const struct kap_sym *name, int64_t time_ns)
+static void start_group(struct kap_reduce_group *g, const struct kap_sym *name, int64_t time_ns)
 {
-    if (g->started)
+    if (g->is_started)
         return;
-    g->started = true;
+    g->is_started = true;
     g->name = name;
     g->time_ns = time_ns;
 }
@@ -302,33 +304,33 @@ void kap_reduce_point(struct kap_node *n, void *state, void *gs, const struct ka
 {
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    start(g, p->name, p->time_ns);
-    if (!s->r->transform && p->time_ns != g->time_ns) {
+    start_group(g, p->name, p->time_ns);
+    if (!s->reducer->is_transform && p->time_ns != g->time_ns) {
         if (g->type != KAP_MISSING)
-            emit(n, s, g, p->group);
-        reset(g, p->time_ns);
+            compute_and_emit(n, s, g, p->group);
+        reset_group(g, p->time_ns);
         g->name = p->name;
     }
     const struct kap_value *v = kap_point_field(p, s->field);
-    if (is_undefined(s, v)) {
-        kap_node_note_dropped(n, 1, IS_NAN);
+    if (is_skipped_nan(s, v)) {
+        kap_node_note_dropped(n, 1, REASON_NAN);
         return;
     }
-    if (g->type == KAP_MISSING && !realize(n, s, g, v, p->group))
+    if (g->type == KAP_MISSING && !init_accumulator(n, s, g, v, p->group))
         return;
-    add(n, s, g, v, p, "failed to aggregate point");
-    if (s->r->transform)
-        emit(n, s, g, p->group);
+    add_value(n, s, g, v, p, "failed to aggregate point");
+    if (s->reducer->is_transform)
+        compute_and_emit(n, s, g, p->group);
 }
 
 void kap_reduce_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     const struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    start(g, b->name, b->time_ns);
+    start_group(g, b->name, b->time_ns);
     g->previous_type = g->type;
-    reset(g, b->time_ns);
-    if (s->r->transform) {
+    reset_group(g, b->time_ns);
+    if (s->reducer->is_transform) {
         g->name = b->name; /* a union has batches of several measurements */
         struct kap_batch_begin nb = *b;
         nb.size_hint = 0;
@@ -341,70 +343,71 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     const struct kap_value *v = kap_point_field(p, s->field);
-    if (is_undefined(s, v)) {
-        kap_node_note_dropped(n, 1, IS_NAN);
+    if (is_skipped_nan(s, v)) {
+        kap_node_note_dropped(n, 1, REASON_NAN);
         return;
     }
-    if (g->type == KAP_MISSING && !realize(n, s, g, v, p->group))
+    if (g->type == KAP_MISSING && !init_accumulator(n, s, g, v, p->group))
         return;
-    add(n, s, g, v, p, s->r->transform ? "failed to aggregate batch point" : "failed to aggregate point in batch");
-    g->size++;
-    if (!s->r->transform)
+    add_value(n, s, g, v, p,
+              s->reducer->is_transform ? "failed to aggregate batch point" : "failed to aggregate point in batch");
+    g->batch_points++;
+    if (!s->reducer->is_transform)
         return;
     s->results.n = 0;
-    s->r->emit(g->acc, s->cfg, &s->results);
+    s->reducer->emit(g->acc, s->cfg, &s->results);
     if (s->results.n != 1) {
-        kap_node_note_dropped(n, 1, NO_RESULT);
+        kap_node_note_dropped(n, 1, REASON_NO_RESULT);
         return;
     }
-    const struct kap_point q = result_point(s, g, p->group, &s->results.v[0]);
+    const struct kap_point q = make_result_point(s, g, p->group, &s->results.v[0]);
     kap_emit_batch_point(n, &q);
 }
 
 /* The result over no values. Its type is that of the group's previous batch. */
 static void emit_empty(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
 {
-    g->type = s->r->has_typed_zero ? g->previous_type : KAP_FLOAT;
+    g->type = s->reducer->has_typed_zero ? g->previous_type : KAP_FLOAT;
     if (g->type == KAP_MISSING)
         g->type = kap_zero_find_type(n, kg, s->field);
     if (g->type == KAP_MISSING && s->needs_type) {
         kap_node_note_dropped(n, 1, "the batch is empty, and the type of its 0 for InfluxDB is not known yet");
         return;
     }
-    s->r->reset(g->acc, s->cfg, g->type == KAP_MISSING ? KAP_FLOAT : g->type);
-    emit(n, s, g, kg);
+    s->reducer->reset(g->acc, s->cfg, g->type == KAP_MISSING ? KAP_FLOAT : g->type);
+    compute_and_emit(n, s, g, kg);
 }
 
 void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    if (s->r->transform) {
+    if (s->reducer->is_transform) {
         kap_emit_end(n, b);
         return;
     }
-    if (g->size == 0 && !s->r->empty_ok)
+    if (g->batch_points == 0 && !s->reducer->has_empty_result)
         return;
     if (g->type == KAP_MISSING) {
         emit_empty(n, s, g, b->group);
         return;
     }
-    emit(n, s, g, b->group);
+    compute_and_emit(n, s, g, b->group);
 }
 
 /* Begins a batch that comes as a column. False: it has to come point by point. */
 static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_group *g, const struct kap_batch_begin *b,
                          const struct kap_reduce_column *col)
 {
-    if (col->type == KAP_MISSING || !(s->r->column_accepts & KAP_ACCEPT(col->type)) ||
-        (kap_ring_has_undefined(col->ring) && !s->r->takes_all))
+    if (col->type == KAP_MISSING || !(s->reducer->column_accepts & KAP_ACCEPT(col->type)) ||
+        (kap_ring_has_nan(col->ring) && !s->reducer->ignores_values))
         return false;
-    start(g, b->name, b->time_ns);
-    reset(g, b->time_ns);
+    start_group(g, b->name, b->time_ns);
+    reset_group(g, b->time_ns);
     kap_ring_done(&g->ring);
-    if (s->r->has_typed_zero) { /* for the next batch, also after a snapshot */
+    if (s->reducer->has_typed_zero) { /* for the next batch, also after a snapshot */
         g->type = col->type;
-        s->r->reset(g->acc, s->cfg, col->type);
+        s->reducer->reset(g->acc, s->cfg, col->type);
     }
     return true;
 }
@@ -415,16 +418,16 @@ bool kap_reduce_batch_ring(struct kap_node *n, void *state, void *gs, const stru
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     const struct kap_reduce_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
-    if ((!s->r->column && !s->r->pick_column) || !begin_column(s, g, b, &col))
+    if ((!s->reducer->column && !s->reducer->pick_column) || !begin_column(s, g, b, &col))
         return false;
     s->results.n = 0;
-    if (s->r->column) {
-        s->r->column(g->acc, s->cfg, &col, &s->results);
+    if (s->reducer->column) {
+        s->reducer->column(g->acc, s->cfg, &col, &s->results);
         emit_results(n, s, g, b->group);
         return true;
     }
     size_t index;
-    if (s->r->pick_column(g->acc, s->cfg, &col, &index))
+    if (s->reducer->pick_column(g->acc, s->cfg, &col, &index))
         (void)emit_indexed(n, s, g, b->group, ring, index);
     return true;
 }
@@ -435,45 +438,46 @@ bool kap_reduce_ring_value(struct kap_node *n, void *state, void *gs, const stru
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
     const struct kap_reduce_column col = { ring, s->field, kap_ring_field_type(ring, s->field) };
-    if (!s->r->column || kap_node_graph(n)->edge != KAP_EDGE_STREAM || !begin_column(s, g, b, &col))
+    if (!s->reducer->column || kap_node_graph(n)->edge != KAP_EDGE_STREAM || !begin_column(s, g, b, &col))
         return false;
     s->results.n = 0;
-    s->r->column(g->acc, s->cfg, &col, &s->results);
-    const struct kap_reduced *r = s->results.n == 1 ? &s->results.v[0] : &(struct kap_reduced){ .v.type = KAP_MISSING };
-    *ret = (struct kap_ring_value){ time_of(s, g, r->timed, r->time_ns), g->name, s->as, r->v };
+    s->reducer->column(g->acc, s->cfg, &col, &s->results);
+    const struct kap_reduce_result *r = s->results.n == 1 ? &s->results.v[0]
+                                                          : &(struct kap_reduce_result){ .v.type = KAP_MISSING };
+    *ret = (struct kap_ring_value){ get_result_time(s, g, r->has_time, r->time_ns), g->name, s->as, r->v };
     return r->v.type == KAP_FLOAT || r->v.type == KAP_INT || r->v.type == KAP_MISSING;
 }
 
-static bool is_of_stream(const struct kap_node *n)
+static bool has_stream_input(const struct kap_node *n)
 {
     return kap_node_graph(n)->parents[0]->edge == KAP_EDGE_STREAM;
 }
 
 /* Of a stream: the points of one time are complete when a later one has begun. */
-static void pass_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
+static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    if (s->r->transform || g->type == KAP_MISSING || time_ns <= g->time_ns)
+    if (s->reducer->is_transform || g->type == KAP_MISSING || time_ns <= g->time_ns)
         return;
-    emit(n, s, g, kg);
-    reset(g, g->time_ns);
+    compute_and_emit(n, s, g, kg);
+    reset_group(g, g->time_ns);
 }
 
 void kap_reduce_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
-    if (is_of_stream(n))
-        pass_time(n, state, gs, b->group, b->time_ns);
+    if (has_stream_input(n))
+        advance_time(n, state, gs, b->group, b->time_ns);
     kap_emit_barrier(n, b);
 }
 
 void kap_reduce_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     const struct kap_reduce_state *s = state;
-    const bool stream = is_of_stream(n);
-    if (stream)
-        kap_progress_groups(n, state, gs, p, pass_time);
-    if (stream || !s->cfg->point_times) /* a point's own time may be older than that of its batch */
+    const bool is_stream = has_stream_input(n);
+    if (is_stream)
+        kap_progress_groups(n, state, gs, p, advance_time);
+    if (is_stream || !s->cfg->point_times) /* a point's own time may be older than that of its batch */
         kap_emit_progress(n, p);
 }
 
@@ -481,7 +485,7 @@ void kap_reduce_save(struct kap_node *n, void *state, void *gs, struct kap_group
 {
     const struct kap_reduce_state *s = state;
     const struct kap_reduce_group *g = gs;
-    if (!kg || !g->started)
+    if (!kg || !g->is_started)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     kap_snap_sym(&w, g->name);
@@ -489,7 +493,7 @@ void kap_reduce_save(struct kap_node *n, void *state, void *gs, struct kap_group
     kap_snap_u64(&w, g->type);
     if (g->type == KAP_MISSING)
         return;
-    s->r->save(g->acc, &w);
+    s->reducer->save(g->acc, &w);
     kap_ring_save(&g->ring, &w);
     kap_snap_u64(&w, g->chosen_tags != NULL);
     if (!g->chosen_tags)
@@ -517,28 +521,28 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
     g->name = kap_snap_get_sym(&r);
     g->time_ns = kap_snap_get_i64(&r);
     const uint64_t type = kap_snap_get_u64(&r);
-    g->started = g->name != NULL;
-    if (r.bad || type > KAP_BOOL || (type != KAP_MISSING && !(s->r->accepts & KAP_ACCEPT(type))))
-        return kap_fail(err, KAP_EINVAL, "snapshot of %s is damaged", s->r->name);
+    g->is_started = g->name != NULL;
+    if (r.bad || type > KAP_BOOL || (type != KAP_MISSING && !(s->reducer->accepts & KAP_ACCEPT(type))))
+        return kap_fail(err, KAP_EINVAL, "snapshot of %s is damaged", s->reducer->name);
     g->type = (enum kap_type)type;
     if (g->type == KAP_MISSING)
         return kap_snap_end(&r, err);
-    s->r->reset(g->acc, s->cfg, g->type);
-    s->r->load(g->acc, &r);
+    s->reducer->reset(g->acc, s->cfg, g->type);
+    s->reducer->load(g->acc, &r);
     kap_ring_load(&g->ring, &r, &s->keep);
     if (kap_snap_get_u64(&r)) {
         struct kap_point *p = kap_snap_get_point(&r, kap_node_groups(n));
         if (p)
-            choose(g, p);
+            store_chosen_point(g, p);
         kap_point_free(kap_node_groups(n), p);
     }
     return kap_snap_end(&r, err);
 }
 
-void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c)
+void kap_reduce_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct kap_reduce_config *cfg = node->config;
-    if (cfg->reducer->selector)
+    if (cfg->reducer->is_selector)
         kap_columns_pass(node, c, kap_sym(cfg->as));
     kap_columns_add(c, kap_sym(cfg->field));
     for (size_t i = 0; i < cfg->fields_and_tags.n; i++)
@@ -549,10 +553,10 @@ void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c)
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c)
 {
     const struct kap_graph_node *child = window->nchildren == 1 ? window->children[0] : NULL;
-    if (!child || !child->type->run || child->type->run->needs != kap_reduce_needs)
+    if (!child || !child->type->run || child->type->run->needed_columns != kap_reduce_needed_columns)
         return;
     const struct kap_reduce_config *cfg = child->config;
-    if (cfg->reducer->selector && c->all) {
+    if (cfg->reducer->is_selector && c->all) {
         c->selected = kap_sym(cfg->field);
         c->rank = cfg->reducer->rank;
     }
@@ -562,13 +566,13 @@ void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_co
 void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_reduce_config *cfg = node->config;
-    if (cfg->reducer->reach && node->parents[0]->edge == KAP_EDGE_STREAM)
-        cfg->reducer->reach(cfg, ret);
+    if (cfg->reducer->lookback && node->parents[0]->edge == KAP_EDGE_STREAM)
+        cfg->reducer->lookback(cfg, ret);
 }
 
 int64_t kap_reduce_latest(const void *state, const void *gs)
 {
-    const struct kap_reducer *r = ((const struct kap_reduce_state *)state)->r;
+    const struct kap_reducer *r = ((const struct kap_reduce_state *)state)->reducer;
     const struct kap_reduce_group *g = gs;
     return r->latest_ns && g->type != KAP_MISSING ? r->latest_ns(g->acc) : INT64_MIN;
 }
@@ -677,13 +681,13 @@ double kap_sample_f(const struct kap_samples *s, size_t i)
     return s->type == KAP_INT ? (double)s->v[i].i : s->v[i].f;
 }
 
-static int by_int(const void *a, const void *b)
+static int compare_ints(const void *a, const void *b)
 {
     const struct kap_sample *x = a, *y = b;
     return x->i < y->i ? -1 : x->i > y->i;
 }
 
-static int by_float(const void *a, const void *b)
+static int compare_floats(const void *a, const void *b)
 {
     const struct kap_sample *x = a, *y = b;
     return x->f < y->f ? -1 : x->f > y->f;
@@ -691,5 +695,5 @@ static int by_float(const void *a, const void *b)
 
 void kap_samples_sort(struct kap_samples *s)
 {
-    kap_sort_stable(s->v, s->n, sizeof *s->v, s->type == KAP_INT ? by_int : by_float);
+    kap_sort_stable(s->v, s->n, sizeof *s->v, s->type == KAP_INT ? compare_ints : compare_floats);
 }

@@ -22,27 +22,27 @@ struct kap_reduce_config {
     int64_t n;                            /* top, bottom, movingAverage: number of points */
     double percent;                       /* percentile */
     int64_t unit_ns;                      /* elapsed */
-    bool of_batches;                      /* the same */
+    bool has_batch_input;                 /* the same */
     int64_t horizon, season, interval_ns; /* holtWinters */
     bool with_fit;
     struct kap_strings fields_and_tags; /* top, bottom */
 };
 
-struct kap_reduced {
+struct kap_reduce_result {
     struct kap_value v;
-    bool timed; /* the result has a time of its own */
+    bool has_time; /* the result has a time of its own */
     int64_t time_ns;
     const struct kap_tags *tags; /* borrowed; NULL: the group's */
 };
 
 /* Results of one emission; kept by the node and used again. */
 struct kap_results {
-    struct kap_reduced *v;
+    struct kap_reduce_result *v;
     size_t n, cap;
-    size_t unused;       /* points that a function of even steps has left out */
-    const char *failure; /* a constant that ends the task; NULL: none */
+    size_t unused_points; /* points that a function of even steps has left out */
+    const char *failure;  /* a constant that ends the task; NULL: none */
 };
-void kap_results_add(struct kap_results *r, struct kap_reduced v);
+void kap_results_add(struct kap_results *r, struct kap_reduce_result v);
 
 enum kap_reduce_choice { KAP_REDUCE_PASS, KAP_REDUCE_CHOOSE }; /* CHOOSE: a selector takes this point */
 
@@ -60,15 +60,15 @@ struct kap_reduce_column {
 struct kap_reducer {
     const char *name;
     unsigned accepts;
-    bool empty_ok;       /* has a result over no values */
-    bool has_typed_zero; /* that result has the type of the field */
-    bool takes_all;      /* of the values only that they are there: also NaN */
-    bool selector, transform;
+    bool has_empty_result; /* has a result over no values */
+    bool has_typed_zero;   /* that result has the type of the field */
+    bool ignores_values;   /* of the values only that they are there: also NaN */
+    bool is_selector, is_transform;
     enum kap_rank rank; /* of a selector */
     bool reads_tags;    /* results carry the tags of points */
-    /* a selector whose choice is known only at the end: points are kept in a ring, choose() returns the one */
+    /* a selector whose choice is known only at the end: points are kept in a ring, store_chosen_point() returns the one */
     bool keeps_points;
-    bool point_times; /* results always have their own times */
+    bool keeps_own_times; /* results always have their own times */
     void (*reset)(void *acc, const struct kap_reduce_config *c, enum kap_type type);
     enum kap_reduce_choice (*add)(void *acc, const struct kap_reduce_config *c, struct kap_value v,
                                   const struct kap_point *p);
@@ -85,7 +85,7 @@ struct kap_reducer {
     unsigned column_accepts; /* types, of those accepted, that the two can read */
     void (*done)(void *acc); /* frees what the accumulator holds */
     /* For transformations of a stream: see struct kap_node_run. */
-    void (*reach)(const struct kap_reduce_config *c, struct kap_node_lookback *ret);
+    void (*lookback)(const struct kap_reduce_config *c, struct kap_node_lookback *ret);
     int64_t (*latest_ns)(const void *acc);
     void (*save)(const void *acc, struct kap_snap *w);
     void (*load)(void *acc, struct kap_snap *r);
@@ -94,7 +94,7 @@ struct kap_reducer {
 /* The node around a reducer; a group's state is the head below and the accumulator. */
 struct kap_reduce_state {
     const struct kap_reduce_config *cfg;
-    const struct kap_reducer *r;
+    const struct kap_reducer *reducer;
     const struct kap_sym *field, *as;
     bool needs_type; /* see kap_zero_needs_type() */
     struct kap_columns keep;
@@ -102,14 +102,14 @@ struct kap_reduce_state {
     struct kap_field_buf fields;
 };
 struct kap_reduce_group {
-    bool started;
+    bool is_started;
     const struct kap_sym *name;
     int64_t time_ns;
     enum kap_type type;          /* MISSING: no usable value yet */
     enum kap_type previous_type; /* within a batch: `type` of the batch before */
-    size_t size;                 /* of the batch */
+    size_t batch_points;         /* of the batch */
     struct kap_field_buf chosen; /* of a selector, with its strings */
-    struct kap_buf text;
+    struct kap_buf chosen_text;
     const struct kap_tags *chosen_tags;
     int64_t chosen_ns;
     struct kap_ring ring;
@@ -134,7 +134,7 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
                                 struct kap_error *err);
 /* Completes the columns of a window if its only child is a selector that passes other fields on. */
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
-void kap_reduce_needs(const struct kap_graph_node *node, struct kap_columns *c);
+void kap_reduce_needed_columns(const struct kap_graph_node *node, struct kap_columns *c);
 void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret);
 int64_t kap_reduce_latest(const void *state, const void *gs);
 
@@ -149,13 +149,13 @@ extern const struct kap_prop kap_reduce_props[];
 
 #define KAP_REDUCE_RUN(acc) \
     { \
-        .holds = "it takes what has the same time, and waits for a later one", \
+        .wait_reason = "it takes what has the same time, and waits for a later one", \
         .state_size = sizeof(struct kap_reduce_state), .group_size = sizeof(struct kap_reduce_group) + sizeof(acc), \
         .open = kap_reduce_open, .close = kap_reduce_close, .group_close = kap_reduce_group_close, \
         .point = kap_reduce_point, .begin = kap_reduce_begin, .batch_point = kap_reduce_batch_point, \
         .end = kap_reduce_end, .batch_ring = kap_reduce_batch_ring, .ring_value = kap_reduce_ring_value, \
         .barrier = kap_reduce_barrier, .progress = kap_reduce_progress, .save = kap_reduce_save, \
-        .load = kap_reduce_load, .needs = kap_reduce_needs, .reach = kap_reduce_lookback, \
+        .load = kap_reduce_load, .needed_columns = kap_reduce_needed_columns, .lookback = kap_reduce_lookback, \
         .latest_ns = kap_reduce_latest, \
     }
 
@@ -181,7 +181,7 @@ extern const struct kap_prop kap_reduce_props[];
         .run = &run_##ident, \
     }
 
-/* kap_reducer.reach of those that need the value before. */
+/* kap_reducer.lookback of those that need the value before. */
 static inline void kap_lookback_one_point(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = 1;
@@ -219,7 +219,7 @@ double kap_sample_f(const struct kap_samples *s, size_t i);
 void kap_samples_sort(struct kap_samples *s);
 
 /* The value as a double, for functions whose result is a float. */
-static inline double kap_number(struct kap_value v)
+static inline double kap_as_double(struct kap_value v)
 {
     return v.type == KAP_INT ? (double)v.i : v.f;
 }

@@ -21,24 +21,24 @@ static enum kap_status set_name(void *config, struct kap_graph_node *node, struc
     return KAP_OK;
 }
 
-static enum kap_status set_entry(struct kap_str rule, struct kap_rule_entries *to, const char *what,
+static enum kap_status set_entry(struct kap_str rule, struct kap_rule_entries *to, const char *method,
                                  struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                  struct kap_error *err)
 {
     struct kap_template *t;
     size_t i = 0;
-    KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, what, err));
-    KAP_TRY(kap_arg_check(args, nargs, 1, KAP_STRING, what, err));
+    KAP_TRY(kap_arg_check(args, nargs, 0, KAP_STRING, method, err));
+    KAP_TRY(kap_arg_check(args, nargs, 1, KAP_STRING, method, err));
     if (nargs != 2 || args[0].value.s.n == 0)
-        return kap_fail(err, KAP_EINVAL, "%s expects a name and a template", what);
+        return kap_fail(err, KAP_EINVAL, "%s expects a name and a template", method);
     const struct kap_tag entry = { kap_sym(args[0].value.s), kap_arena_str(arena, args[1].value.s) };
     if (kap_rule_template_new(rule, entry.val, &t, err) != KAP_OK)
-        return kap_wrap(err, "%s \"%s\"", what, entry.key->s);
+        return kap_wrap(err, "%s \"%s\"", method, entry.key->s);
     kap_template_free(t);
     while (i < to->n && to->v[i].key != entry.key)
         i++;
     if (i == to->n) {
-        to->v = KAP_ARENA_ROOM(arena, to->v, to->n);
+        to->v = KAP_ARENA_GROW(arena, to->v, to->n);
         to->n++;
     }
     to->v[i] = entry;

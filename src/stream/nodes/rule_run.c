@@ -22,8 +22,8 @@ enum { DEFAULT_LIMIT = 10000 };
 
 struct response {
     struct kap_map *instances; /* like state.instances; NULL: it has had no series */
-    int64_t time_ns, series;
-    char *repeated; /* the ID of an alert that it has twice; NULL: none */
+    int64_t time_ns, nsamples;
+    char *duplicate_id; /* the ID of an alert that it has twice; NULL: none */
 };
 
 struct state {
@@ -32,7 +32,7 @@ struct state {
     struct kap_map *instances;    /* struct kap_rule_instance by its ID */
     struct response response;
     int64_t evaluated_ns;
-    int64_t doubt_until_ns; /* see kap_instance.doubt_until_ns */
+    int64_t incomplete_until_ns; /* see kap_instance.incomplete_until_ns */
     struct kap_field_buf fields;
 };
 
@@ -72,7 +72,7 @@ static struct kap_str make_id(struct kap_node *n, const struct state *s, const s
 }
 
 /* Copies a point that has its time, tags and fields, and groups it by all tags. */
-static struct kap_point *complete_point(struct kap_node *n, const struct state *s, struct kap_point p)
+static struct kap_point *make_instance_point(struct kap_node *n, const struct state *s, struct kap_point p)
 {
     struct kap_dims dims = { .n = p.tags->n };
     dims.names = KAP_ARENA_ARRAY(kap_node_scratch(n), const struct kap_sym *, dims.n + 1);
@@ -100,7 +100,7 @@ static const struct kap_rule_texts *get_texts(const struct kap_node *n, struct s
 static void begin_response(struct kap_node *n, struct state *s, int64_t time_ns)
 {
     free_instances(n, s->response.instances);
-    kap_free(s->response.repeated);
+    kap_free(s->response.duplicate_id);
     s->response = (struct response){ .time_ns = time_ns };
 }
 
@@ -122,7 +122,7 @@ static void collect_sample(struct kap_node *n, void *state, void *gs, const stru
 {
     struct state *s = state;
     struct response *r = &s->response;
-    if (++r->series > get_limit(s) || r->repeated)
+    if (++r->nsamples > get_limit(s) || r->duplicate_id)
         return;
     const struct kap_value *v = kap_point_field(p, kap_sym_c("value"));
     const double value = v && v->type == KAP_FLOAT ? v->f : v && v->type == KAP_INT ? (double)v->i : (double)NAN;
@@ -130,9 +130,9 @@ static void collect_sample(struct kap_node *n, void *state, void *gs, const stru
     kap_rule_texts_expand(get_texts(n, s), p, value, kap_node_scratch(n), &alert);
     const struct kap_str id = make_id(n, s, alert.tags);
     if (kap_map_get(r->instances, id))
-        r->repeated = kap_strndup(id.p, id.n);
+        r->duplicate_id = kap_strndup(id.p, id.n);
     else
-        (void)kap_map_put(r->instances, id, new_instance(n, complete_point(n, s, alert), value));
+        (void)kap_map_put(r->instances, id, new_instance(n, make_instance_point(n, s, alert), value));
     kap_tags_unref(alert.tags);
 }
 
@@ -157,7 +157,7 @@ static struct kap_rule_instance *restore_instance(struct kap_node *n, struct sta
     for (size_t i = 0; i < ev->nfields; i++)
         if (ev->fields[i].v.type == KAP_STRING && !kap_str_is(kap_sym_str(ev->fields[i].key), KAP_RULE_LINK))
             fields[p.nfields++] = ev->fields[i];
-    struct kap_rule_instance *a = new_instance(n, complete_point(n, s, p), NAN);
+    struct kap_rule_instance *a = new_instance(n, make_instance_point(n, s, p), NAN);
     if (__builtin_sub_overflow(ev->time_ns - ev->duration_ns, s->cfg->for_ns, &a->active_ns))
         a->active_ns = ev->time_ns;
     return a;
@@ -178,7 +178,7 @@ static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
         a = restore_instance(n, s, ev);
         (void)kap_map_put(s->instances, id, a);
     }
-    n->instance->wants_checkpoint |= !a->is_firing;
+    n->instance->needs_checkpoint |= !a->is_firing;
     a->is_firing = true;
 }
 
@@ -206,20 +206,20 @@ static bool has_lasted(int64_t since_ns, int64_t time_ns, int64_t ns)
 }
 
 /* False: the alert is over. */
-static bool keep_missing(struct kap_node *n, struct state *s, struct kap_rule_instance *a)
+static bool update_missing_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a)
 {
     const int64_t time_ns = s->response.time_ns;
-    if (s->doubt_until_ns && time_ns <= s->doubt_until_ns)
+    if (s->incomplete_until_ns && time_ns <= s->incomplete_until_ns)
         return true;
     a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns; /* The clock may have been set back. */
-    const bool stays = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
-    n->instance->wants_checkpoint |= !a->is_missing || !stays;
+    const bool is_kept = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
+    n->instance->needs_checkpoint |= !a->is_missing || !is_kept;
     a->is_missing = true;
     if (a->is_firing)
-        emit_instance(n, s, a, stays);
-    if (a->is_firing && !stays)
+        emit_instance(n, s, a, is_kept);
+    if (a->is_firing && !is_kept)
         kap_emit_delete_group(n, a->point->group);
-    return stays;
+    return is_kept;
 }
 
 static bool have_equal_annotations(const struct kap_point *a, const struct kap_point *b)
@@ -233,15 +233,15 @@ static bool have_equal_annotations(const struct kap_point *a, const struct kap_p
 }
 
 /* `a` is from the response, and replaces `old`, which may be NULL. */
-static void keep_present(struct kap_node *n, struct state *s, struct kap_rule_instance *a,
-                         const struct kap_rule_instance *old)
+static void update_present_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a,
+                                    const struct kap_rule_instance *old)
 {
     if (old)
         a->active_ns = KAP_MIN(a->active_ns, old->active_ns);
     if (old && have_equal_annotations(a->point, old->point))
         a->updated_ns = old->updated_ns;
     a->is_firing = (old && old->is_firing) || has_lasted(a->active_ns, s->response.time_ns, s->cfg->for_ns);
-    n->instance->wants_checkpoint |= !old || old->is_missing || old->is_firing != a->is_firing;
+    n->instance->needs_checkpoint |= !old || old->is_missing || old->is_firing != a->is_firing;
     if (a->is_firing)
         emit_instance(n, s, a, true);
 }
@@ -255,16 +255,16 @@ static void apply_response(struct kap_node *n, struct state *s)
         sv->alert_each_open(sv->ctx, kap_node_task(n), s->cfg->name, adopt_alert, n);
     struct kap_map *present = KAP_STEAL(s->response.instances);
     for (size_t i = 0; kap_map_next(s->instances, &i, &id, &a);)
-        if (!(present && kap_map_get(present, id)) && !keep_missing(n, s, a))
+        if (!(present && kap_map_get(present, id)) && !update_missing_instance(n, s, a))
             free_instance(n, kap_map_del(s->instances, id));
     for (size_t i = 0; present && kap_map_next(present, &i, &id, &a);) {
         struct kap_rule_instance *old = kap_map_put(s->instances, id, a);
-        keep_present(n, s, a, old);
+        update_present_instance(n, s, a, old);
         free_instance(n, old);
     }
     kap_map_free(present);
     s->evaluated_ns = s->response.time_ns;
-    kap_counter_add(&n->answers, 1);
+    kap_counter_add(&n->responses, 1);
     kap_node_set_cardinality(n, (int64_t)kap_map_len(s->instances));
 }
 
@@ -274,14 +274,15 @@ static void end_response(struct kap_node *n, void *state, int64_t time_ns)
     if (time_ns != s->response.time_ns)
         begin_response(n, s, time_ns);
     if (time_ns < s->evaluated_ns) /* The clock was set back. */
-        s->doubt_until_ns = 0;
-    n->instance->wants_checkpoint |= n->instance->doubt_until_ns > s->doubt_until_ns && kap_map_len(s->instances);
-    s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, n->instance->doubt_until_ns);
-    if (s->response.repeated)
-        kap_node_error(n, NULL, "several samples give the same alert: %s", s->response.repeated);
-    else if (s->response.series > get_limit(s))
+        s->incomplete_until_ns = 0;
+    n->instance->needs_checkpoint |= n->instance->incomplete_until_ns > s->incomplete_until_ns &&
+                                     kap_map_len(s->instances);
+    s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, n->instance->incomplete_until_ns);
+    if (s->response.duplicate_id)
+        kap_node_error(n, NULL, "several samples give the same alert: %s", s->response.duplicate_id);
+    else if (s->response.nsamples > get_limit(s))
         kap_node_error(n, NULL, "exceeded limit of %lld with %lld alerts", (long long)get_limit(s),
-                       (long long)s->response.series);
+                       (long long)s->response.nsamples);
     else
         apply_response(n, s);
     begin_response(n, s, time_ns);
@@ -296,7 +297,7 @@ static void save_rule(struct kap_node *n, void *state, void *gs, struct kap_grou
     if (kap_map_len(s->instances) == 0)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
-    kap_snap_i64(&w, s->doubt_until_ns);
+    kap_snap_i64(&w, s->incomplete_until_ns);
     kap_snap_u64(&w, kap_map_len(s->instances));
     for (size_t i = 0; kap_map_next(s->instances, &i, NULL, &instance);) {
         const struct kap_rule_instance *a = instance;
@@ -317,7 +318,7 @@ static enum kap_status load_rule(struct kap_node *n, void *state, void *gs, stru
     struct kap_snap r;
     struct kap_point *p;
     KAP_TRY(kap_snap_reader(&r, data, SNAPSHOT_VERSION, err));
-    s->doubt_until_ns = kap_snap_get_i64(&r);
+    s->incomplete_until_ns = kap_snap_get_i64(&r);
     for (size_t left = kap_snap_get_count(&r); left && (p = kap_snap_get_point(&r, kap_node_groups(n))); left--) {
         struct kap_rule_instance *a = new_instance(n, p, kap_snap_get_f64(&r));
         a->active_ns = kap_snap_get_i64(&r);
@@ -349,11 +350,11 @@ static void close_rule(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
-static void find_reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_rule_config *c = node->config;
     ret->ns = c->for_ns + KAP_MIN(c->keep_firing_ns, INT64_MAX - c->for_ns);
-    ret->asks_for_checkpoints = true;
+    ret->requests_checkpoints = true;
 }
 
 int64_t kap_rule_visit_instances(const struct kap_node *n, void (*fn)(void *ctx, const struct kap_rule_instance *a),
@@ -374,9 +375,9 @@ const struct kap_node_run kap_rule_run = {
     .batch_point = collect_sample,
     .end = end_series,
     .delete_group = delete_series,
-    .answered = end_response,
+    .end_response = end_response,
     .save = save_rule,
     .load = load_rule,
-    .reach = find_reach,
-    .holds = "its alerts are pending",
+    .lookback = get_lookback,
+    .wait_reason = "its alerts are pending",
 };

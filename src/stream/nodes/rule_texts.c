@@ -9,7 +9,7 @@
 
 struct kap_rule_texts {
     const struct kap_rule_config *cfg;
-    const struct kap_tags *external;
+    const struct kap_tags *external_labels;
     struct kap_buf link;
     size_t url_bytes;                 /* The link begins with the external URL. */
     struct kap_template *templates[]; /* of the labels, then of the annotations; NULL: the text is constant */
@@ -26,7 +26,7 @@ static void read_store(struct kap_rule_texts *t, const struct kap_prometheus_sto
     KAP_AUTO_FREE struct kap_tag *v = KAP_ARRAY(struct kap_tag, labels.n / 2 + 1);
     for (size_t i = 0; i < labels.n; i += 2)
         v[i / 2] = (struct kap_tag){ kap_sym(labels.v[i]), labels.v[i + 1] };
-    t->external = kap_tags_new(v, labels.n / 2);
+    t->external_labels = kap_tags_new(v, labels.n / 2);
     kap_url_add_public(&t->link, kap_str_trim(store->external_url.n ? store->external_url : store->urls.v[0]));
     while (kap_str_has_suffix(kap_buf_str(&t->link), KAP_STR("/")))
         t->link.n--;
@@ -52,7 +52,7 @@ struct kap_rule_texts *kap_rule_texts_new(const struct kap_graph_node *rule)
     if (store)
         read_store(t, store, ((const struct kap_query_prom *)rule->parents[0]->config)->text);
     else /* `kapacitor test` needs no configuration. */
-        t->external = kap_tags_ref(kap_tags_empty);
+        t->external_labels = kap_tags_ref(kap_tags_empty);
     return t;
 }
 
@@ -62,7 +62,7 @@ void kap_rule_texts_free(struct kap_rule_texts *t)
         return;
     for (size_t i = 0; i < t->cfg->labels.n + t->cfg->annotations.n; i++)
         kap_template_free(t->templates[i]);
-    kap_tags_unref(t->external);
+    kap_tags_unref(t->external_labels);
     kap_buf_done(&t->link);
     kap_free(t);
 }
@@ -114,10 +114,10 @@ static void add_label(struct kap_rule_entries *to, struct kap_tag label)
 static const struct kap_tags *merge_labels(const struct kap_rule_texts *t, const struct kap_tags *series,
                                            const struct kap_rule_data *data, struct kap_arena *scratch)
 {
-    const size_t most = t->external->n + series->n + t->cfg->labels.n;
+    const size_t most = t->external_labels->n + series->n + t->cfg->labels.n;
     struct kap_rule_entries all = { KAP_ARENA_ARRAY(scratch, struct kap_tag, most + 1), 0 };
-    for (uint32_t i = 0; i < t->external->n; i++)
-        add_label(&all, t->external->v[i]);
+    for (uint32_t i = 0; i < t->external_labels->n; i++)
+        add_label(&all, t->external_labels->v[i]);
     for (uint32_t i = 0; i < series->n; i++)
         if (!sets_label(t->cfg, series->v[i].key))
             add_label(&all, series->v[i]);
@@ -130,7 +130,7 @@ void kap_rule_texts_expand(const struct kap_rule_texts *t, const struct kap_poin
                            struct kap_arena *scratch, struct kap_point *ret)
 {
     const struct kap_rule_data data = { .labels = list_series_labels(series, scratch),
-                                        .external_labels = kap_t_tags(scratch, t->external),
+                                        .external_labels = kap_t_tags(scratch, t->external_labels),
                                         .external_url = kap_strn(kap_buf_str(&t->link).p, t->url_bytes),
                                         .value = value,
                                         .time_ns = series->time_ns };

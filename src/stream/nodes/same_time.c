@@ -9,43 +9,43 @@ bool kap_is_near(int64_t a_ns, int64_t b_ns, int64_t tolerance_ns)
     return distance < (uint64_t)tolerance_ns;
 }
 
-static int64_t time_of(const struct kap_same_time *s, size_t i, int64_t tolerance_ns)
+static int64_t get_rounded_time(const struct kap_same_time *s, size_t i, int64_t tolerance_ns)
 {
     return kap_time_round(s->v[i].point->time_ns, tolerance_ns);
 }
 
-static void emit(struct kap_same_time *s, struct kap_node *n, size_t count, int64_t time_ns,
-                 const struct kap_same_time_fns *fns)
+static void emit_points(struct kap_same_time *s, struct kap_node *n, size_t count, int64_t time_ns,
+                        const struct kap_same_time_fns *fns)
 {
     fns->emit(fns->ctx, s->v, count, time_ns);
     for (size_t i = 0; i < count; i++)
         kap_message_done(n, &s->v[i]);
     s->n -= count;
     memmove(s->v, s->v + count, s->n * sizeof *s->v);
-    s->first = s->n;
+    s->nearlier = s->n;
 }
 
 /* Two points of neighbouring multiples go together when nothing else is of their multiples. */
-static bool go_together(const struct kap_point *a, const struct kap_point *b, int64_t tolerance_ns,
-                        const struct kap_same_time_fns *fns)
+static bool can_pair(const struct kap_point *a, const struct kap_point *b, int64_t tolerance_ns,
+                     const struct kap_same_time_fns *fns)
 {
     return kap_is_near(a->time_ns, b->time_ns, tolerance_ns) && fns->differ(fns->ctx, a, b);
 }
 
 /* All points of the later time are known: one that is alone goes with another that is alone, or the earlier ones go. */
-static void decide(struct kap_same_time *s, struct kap_node *n, int64_t tolerance_ns,
-                   const struct kap_same_time_fns *fns)
+static void emit_earlier_bucket(struct kap_same_time *s, struct kap_node *n, int64_t tolerance_ns,
+                                const struct kap_same_time_fns *fns)
 {
-    const bool both = s->n == 2 && s->first == 1 && go_together(s->v[0].point, s->v[1].point, tolerance_ns, fns);
-    emit(s, n, both ? 2 : s->first, time_of(s, 0, tolerance_ns), fns);
+    const bool is_pair = s->n == 2 && s->nearlier == 1 && can_pair(s->v[0].point, s->v[1].point, tolerance_ns, fns);
+    emit_points(s, n, is_pair ? 2 : s->nearlier, get_rounded_time(s, 0, tolerance_ns), fns);
 }
 
 /* The point is of another multiple, and it is not known yet which go together. */
-static bool is_open(const struct kap_same_time *s, const struct kap_point *p, int64_t tolerance_ns,
-                    const struct kap_same_time_fns *fns)
+static bool has_pair_candidate(const struct kap_same_time *s, const struct kap_point *p, int64_t tolerance_ns,
+                               const struct kap_same_time_fns *fns)
 {
-    for (size_t i = 0; s->first == s->n && i < s->n; i++)
-        if (go_together(s->v[i].point, p, tolerance_ns, fns))
+    for (size_t i = 0; s->nearlier == s->n && i < s->n; i++)
+        if (can_pair(s->v[i].point, p, tolerance_ns, fns))
             return true;
     return false;
 }
@@ -54,40 +54,40 @@ void kap_same_time_add(struct kap_same_time *s, struct kap_node *n, const struct
                        const struct kap_same_time_fns *fns)
 {
     const int64_t t_ns = kap_time_round(p->time_ns, tolerance_ns);
-    while (s->n && t_ns != time_of(s, 0, tolerance_ns) && t_ns != time_of(s, s->n - 1, tolerance_ns) &&
-           !is_open(s, p, tolerance_ns, fns))
-        decide(s, n, tolerance_ns, fns);
+    while (s->n && t_ns != get_rounded_time(s, 0, tolerance_ns) &&
+           t_ns != get_rounded_time(s, s->n - 1, tolerance_ns) && !has_pair_candidate(s, p, tolerance_ns, fns))
+        emit_earlier_bucket(s, n, tolerance_ns, fns);
     KAP_GROW(s->v, s->cap, s->n + 1);
     size_t at = s->n;
-    if (s->n == 0 || t_ns <= time_of(s, 0, tolerance_ns)) {
-        at = s->n && t_ns == time_of(s, 0, tolerance_ns) ? s->first : 0;
-        s->first = at + 1;
+    if (s->n == 0 || t_ns <= get_rounded_time(s, 0, tolerance_ns)) {
+        at = s->n && t_ns == get_rounded_time(s, 0, tolerance_ns) ? s->nearlier : 0;
+        s->nearlier = at + 1;
     }
     memmove(s->v + at + 1, s->v + at, (s->n++ - at) * sizeof *s->v);
     s->v[at] = kap_message_point(n, p);
 }
 
-void kap_same_time_pass(struct kap_same_time *s, struct kap_node *n, int64_t time_ns, int64_t tolerance_ns,
-                        const struct kap_same_time_fns *fns)
+void kap_same_time_advance(struct kap_same_time *s, struct kap_node *n, int64_t time_ns, int64_t tolerance_ns,
+                           const struct kap_same_time_fns *fns)
 {
     const int64_t t_ns = time_ns == INT64_MAX ? INT64_MAX : kap_time_round(time_ns, tolerance_ns);
-    while (s->n && t_ns > time_of(s, s->n - 1, tolerance_ns) &&
-           (s->first < s->n || time_ns == INT64_MAX || !kap_is_near(s->v[0].point->time_ns, time_ns, tolerance_ns)))
-        decide(s, n, tolerance_ns, fns);
+    while (s->n && t_ns > get_rounded_time(s, s->n - 1, tolerance_ns) &&
+           (s->nearlier < s->n || time_ns == INT64_MAX || !kap_is_near(s->v[0].point->time_ns, time_ns, tolerance_ns)))
+        emit_earlier_bucket(s, n, tolerance_ns, fns);
 }
 
-int64_t kap_same_time_passed(const struct kap_same_time *s, int64_t time_ns, int64_t tolerance_ns)
+int64_t kap_same_time_output_progress(const struct kap_same_time *s, int64_t time_ns, int64_t tolerance_ns)
 {
     if (time_ns != INT64_MAX)
         time_ns = KAP_MIN(time_ns, kap_time_round(time_ns, tolerance_ns));
-    return s && s->n ? KAP_MIN(time_ns, time_of(s, 0, tolerance_ns)) : time_ns;
+    return s && s->n ? KAP_MIN(time_ns, get_rounded_time(s, 0, tolerance_ns)) : time_ns;
 }
 
 void kap_same_time_load(struct kap_same_time *s, struct kap_node *n, const struct kap_point *p, int64_t tolerance_ns)
 {
     KAP_GROW(s->v, s->cap, s->n + 1);
     s->v[s->n++] = kap_message_point(n, p);
-    s->first += time_of(s, s->n - 1, tolerance_ns) == time_of(s, 0, tolerance_ns);
+    s->nearlier += get_rounded_time(s, s->n - 1, tolerance_ns) == get_rounded_time(s, 0, tolerance_ns);
 }
 
 void kap_same_time_done(struct kap_same_time *s, struct kap_node *n)

@@ -10,7 +10,7 @@
 struct kap_same_time {
     struct kap_message *v; /* points with their own times: first those of one multiple, then those of the next */
     size_t n, cap;
-    size_t first; /* how many of them are of the earlier one */
+    size_t nearlier; /* how many of them are of the earlier one */
 };
 
 struct kap_same_time_fns {
@@ -24,10 +24,10 @@ struct kap_same_time_fns {
 void kap_same_time_add(struct kap_same_time *s, struct kap_node *n, const struct kap_point *p, int64_t tolerance_ns,
                        const struct kap_same_time_fns *fns);
 /* Nothing older than time_ns comes any more; INT64_MAX: nothing at all. */
-void kap_same_time_pass(struct kap_same_time *s, struct kap_node *n, int64_t time_ns, int64_t tolerance_ns,
-                        const struct kap_same_time_fns *fns);
+void kap_same_time_advance(struct kap_same_time *s, struct kap_node *n, int64_t time_ns, int64_t tolerance_ns,
+                           const struct kap_same_time_fns *fns);
 /* Nothing older than time_ns enters any more: the same of what comes out, which has rounded times. `s` NULL: nothing is held. */
-int64_t kap_same_time_passed(const struct kap_same_time *s, int64_t time_ns, int64_t tolerance_ns);
+int64_t kap_same_time_output_progress(const struct kap_same_time *s, int64_t time_ns, int64_t tolerance_ns);
 /* Of a snapshot: appends a point as it is. */
 void kap_same_time_load(struct kap_same_time *s, struct kap_node *n, const struct kap_point *p, int64_t tolerance_ns);
 void kap_same_time_done(struct kap_same_time *s, struct kap_node *n);

@@ -12,7 +12,7 @@ struct group {
     int64_t count;
 };
 
-static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
     if (c->n <= 0 && c->duration_ns == 0)
@@ -22,10 +22,10 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
 
 static enum kap_status open_sample(struct kap_node *n, void *state, struct kap_error *err)
 {
-    return precheck(kap_node_graph(n), err);
+    return precheck_config(kap_node_graph(n), err);
 }
 
-static bool keep(struct kap_node *n, struct group *g, int64_t time_ns)
+static bool should_keep_point(struct kap_node *n, struct group *g, int64_t time_ns)
 {
     const struct config *c = kap_node_config(n);
     const int64_t count = g->count++;
@@ -34,13 +34,13 @@ static bool keep(struct kap_node *n, struct group *g, int64_t time_ns)
     return count % c->n == 0;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (keep(n, gs, p->time_ns))
+    if (should_keep_point(n, gs, p->time_ns))
         kap_emit_point(n, p);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
     nb.size_hint = 0;
@@ -48,15 +48,15 @@ static void begin(struct kap_node *n, void *state, void *gs, const struct kap_ba
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (keep(n, gs, p->time_ns))
+    if (should_keep_point(n, gs, p->time_ns))
         kap_emit_batch_point(n, p);
     else
-        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drops);
+        kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drop_reason);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     if (!g)
         return;
@@ -64,8 +64,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
     kap_snap_i64(&w, ((const struct group *)gs)->count);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     if (!g || !data.n)
         return KAP_OK;
@@ -75,8 +75,8 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     return kap_snap_end(&r, err);
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     if (nargs == 1 && args[0].kind == KAP_ARG_VALUE && args[0].value.type == KAP_INT)
@@ -88,27 +88,27 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
 
-static int64_t interval_ns(const struct kap_graph_node *node)
+static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     return ((const struct config *)node->config)->duration_ns;
 }
 
 static const struct kap_node_run run = {
-    .drops = "it is left out: sample() takes one of several",
+    .drop_reason = "it is left out: sample() takes one of several",
     .group_size = sizeof(struct group),
     .open = open_sample,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .interval_ns = interval_ns,
-    .save = save,
-    .load = load,
-    .needs = needs,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .interval_ns = get_interval_ns,
+    .save = save_state,
+    .load = load_state,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_sample = {
@@ -119,7 +119,7 @@ const struct kap_node_type kap_node_sample = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
-    .precheck = precheck,
+    .args = parse_args,
+    .precheck = precheck_config,
     .run = &run,
 };

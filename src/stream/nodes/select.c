@@ -2,7 +2,7 @@
 
 void kap_select_reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
-    ((struct kap_select *)acc)->has = false;
+    ((struct kap_select *)acc)->has_value = false;
 }
 
 void kap_select_to_floats(void *acc)
@@ -21,8 +21,8 @@ void kap_select_done(void *acc)
 void kap_select_save(const void *acc, struct kap_snap *w)
 {
     const struct kap_select *a = acc;
-    kap_snap_u64(w, a->has);
-    if (!a->has)
+    kap_snap_u64(w, a->has_value);
+    if (!a->has_value)
         return;
     kap_snap_i64(w, a->time_ns);
     kap_snap_value(w, &a->v);
@@ -34,12 +34,12 @@ void kap_select_load(void *acc, struct kap_snap *r)
         return;
     const int64_t time_ns = kap_snap_get_i64(r);
     const struct kap_value v = kap_snap_get_value(r);
-    (void)kap_select_take(acc, &v, time_ns);
+    (void)kap_select_set(acc, &v, time_ns);
 }
 
-enum kap_reduce_choice kap_select_take(struct kap_select *a, const struct kap_value *v, int64_t time_ns)
+enum kap_reduce_choice kap_select_set(struct kap_select *a, const struct kap_value *v, int64_t time_ns)
 {
-    a->has = true;
+    a->has_value = true;
     a->time_ns = time_ns;
     a->v = *v;
     if (v->type == KAP_STRING) {
@@ -60,54 +60,55 @@ int kap_select_cmp(const struct kap_select *a, const struct kap_value *v)
     }
 }
 
-static inline bool larger(union kap_ring_cell v, union kap_ring_cell than, enum kap_type type)
+static inline bool is_larger(union kap_ring_cell v, union kap_ring_cell than, enum kap_type type)
 {
     return type == KAP_INT ? v.i > than.i : v.f > than.f;
 }
 
-static inline bool better(bool last, const struct kap_sliding_part *v, const struct kap_sliding_part *than,
-                          enum kap_type type)
+static inline bool is_better(bool wants_last, const struct kap_sliding_part *v, const struct kap_sliding_part *than,
+                             enum kap_type type)
 {
     if (v->time_ns == than->time_ns)
-        return larger(v->v, than->v, type);
-    return last ? v->time_ns > than->time_ns : v->time_ns < than->time_ns;
+        return is_larger(v->v, than->v, type);
+    return wants_last ? v->time_ns > than->time_ns : v->time_ns < than->time_ns;
 }
 
-static inline void scan(struct kap_sliding_part *p, bool last, const struct kap_ring_span *span, enum kap_type type,
-                        uint64_t at)
+static inline void scan_span(struct kap_sliding_part *p, bool wants_last, const struct kap_ring_span *span,
+                             enum kap_type type, uint64_t at)
 {
     for (uint32_t i = 0; i < span->n; i++) {
         const struct kap_sliding_part v = {
-            .any = true, .at = at + i, .time_ns = kap_ring_span_time(span, i), .v = span->v[i]
+            .has_points = true, .at = at + i, .time_ns = kap_ring_span_time(span, i), .v = span->v[i]
         };
-        if (!p->any || better(last, &v, p, type))
+        if (!p->has_points || is_better(wants_last, &v, p, type))
             *p = v;
     }
 }
 
 static void scan_first(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
-    scan(p, false, span, type, at);
+    scan_span(p, false, span, type, at);
 }
 
 static void scan_last(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
-    scan(p, true, span, type, at);
+    scan_span(p, true, span, type, at);
 }
 
 static void join_first(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
-    if (better(false, later, p, type))
+    if (is_better(false, later, p, type))
         *p = *later;
 }
 
 static void join_last(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
-    if (better(true, later, p, type))
+    if (is_better(true, later, p, type))
         *p = *later;
 }
 
-static bool pick(struct kap_select *a, const struct kap_part_ops *ops, const struct kap_reduce_column *col, size_t *ret)
+static bool pick_point(struct kap_select *a, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+                       size_t *ret)
 {
     const struct kap_sliding_part p = kap_sliding_aggregate(&a->sliding, ops, col);
     *ret = kap_sliding_index(col, p.at);
@@ -117,11 +118,11 @@ static bool pick(struct kap_select *a, const struct kap_part_ops *ops, const str
 bool kap_first_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_first, join_first };
-    return pick(acc, &ops, col, ret);
+    return pick_point(acc, &ops, col, ret);
 }
 
 bool kap_last_pick(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret)
 {
     static const struct kap_part_ops ops = { scan_last, join_last };
-    return pick(acc, &ops, col, ret);
+    return pick_point(acc, &ops, col, ret);
 }

@@ -5,7 +5,7 @@
 #include "stream/nodes/sliding.h"
 
 struct kap_select {
-    bool has;
+    bool has_value;
     int64_t time_ns;
     struct kap_value v;
     struct kap_buf text;
@@ -17,7 +17,7 @@ void kap_select_to_floats(void *acc);
 void kap_select_done(void *acc);
 void kap_select_save(const void *acc, struct kap_snap *w);
 void kap_select_load(void *acc, struct kap_snap *r);
-enum kap_reduce_choice kap_select_take(struct kap_select *a, const struct kap_value *v, int64_t time_ns);
+enum kap_reduce_choice kap_select_set(struct kap_select *a, const struct kap_value *v, int64_t time_ns);
 /* > 0: v is larger than the chosen value. */
 int kap_select_cmp(const struct kap_select *a, const struct kap_value *v);
 

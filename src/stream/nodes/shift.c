@@ -8,7 +8,7 @@ struct config {
     int64_t shift_ns;
 };
 
-static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->shift_ns == 0)
         return kap_fail(err, KAP_EINVAL, "invalid shift value: must be non zero duration");
@@ -17,54 +17,54 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
 
 static enum kap_status open_shift(struct kap_node *n, void *state, struct kap_error *err)
 {
-    return precheck(kap_node_graph(n), err);
+    return precheck_config(kap_node_graph(n), err);
 }
 
-static int64_t shifted(struct kap_node *n, int64_t time_ns)
+static int64_t shift_time(struct kap_node *n, int64_t time_ns)
 {
     return (int64_t)((uint64_t)time_ns + (uint64_t)((const struct config *)kap_node_config(n))->shift_ns);
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct kap_point q = *p;
-    q.time_ns = shifted(n, p->time_ns);
+    q.time_ns = shift_time(n, p->time_ns);
     kap_emit_point(n, &q);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
-    nb.time_ns = shifted(n, b->time_ns);
+    nb.time_ns = shift_time(n, b->time_ns);
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct kap_point q = *p;
-    q.time_ns = shifted(n, p->time_ns);
+    q.time_ns = shift_time(n, p->time_ns);
     kap_emit_batch_point(n, &q);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
-    nb.time_ns = shifted(n, b->time_ns);
+    nb.time_ns = shift_time(n, b->time_ns);
     kap_emit_end(n, &nb);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
-    kap_emit_barrier(n, &(struct kap_barrier){ shifted(n, b->time_ns), b->group });
+    kap_emit_barrier(n, &(struct kap_barrier){ shift_time(n, b->time_ns), b->group });
 }
 
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
-    kap_emit_progress(n, &(struct kap_progress){ shifted(n, p->time_ns), p->group });
+    kap_emit_progress(n, &(struct kap_progress){ shift_time(n, p->time_ns), p->group });
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "shift", err));
     if (nargs != 1)
@@ -73,13 +73,13 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
 
 /* Data are joined with others that are so much older or newer. */
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const int64_t shift_ns = ((const struct config *)node->config)->shift_ns;
     ret->ns = shift_ns == INT64_MIN ? INT64_MAX : llabs(shift_ns);
@@ -87,15 +87,15 @@ static void reach(const struct kap_graph_node *node, struct kap_node_lookback *r
 
 static const struct kap_node_run run = {
     .open = open_shift,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .barrier = barrier,
-    .progress = progress,
-    .reach = reach,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .progress = on_progress,
+    .lookback = get_lookback,
     .moves_times = true,
-    .needs = needs,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_shift = {
@@ -106,7 +106,7 @@ const struct kap_node_type kap_node_shift = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
-    .precheck = precheck,
+    .args = parse_args,
+    .precheck = precheck_config,
     .run = &run,
 };

@@ -38,7 +38,7 @@ static void close_sideload(struct kap_node *n, void *state)
     kap_tag_buf_done(&s->tags);
 }
 
-static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_error *err)
+static enum kap_status load_source_and_templates(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     struct kap_sideload_source *source;
     KAP_TRY(kap_sideload_source_new(kap_node_services(n), s->cfg->source, &source, err));
@@ -54,13 +54,14 @@ static enum kap_status open_sideload(struct kap_node *n, void *state, struct kap
     s->cfg = kap_node_config(n);
     s->order = KAP_ARRAY(struct kap_template *, s->cfg->order.n + 1);
     s->paths = KAP_ARRAY(struct kap_str, s->cfg->order.n + 1);
-    const enum kap_status status = prepare(n, s, err);
+    const enum kap_status status = load_source_and_templates(n, s, err);
     if (status != KAP_OK)
         close_sideload(n, state);
     return status;
 }
 
-static enum kap_status find_paths(struct kap_node *n, struct state *s, const struct kap_point *p, struct kap_error *err)
+static enum kap_status expand_paths(struct kap_node *n, struct state *s, const struct kap_point *p,
+                                    struct kap_error *err)
 {
     struct kap_arena *a = kap_node_scratch(n);
     const struct kap_tvalue dot = kap_t_tags(a, p->tags);
@@ -72,7 +73,7 @@ static enum kap_status find_paths(struct kap_node *n, struct state *s, const str
     return KAP_OK;
 }
 
-static bool to_bool(struct kap_str s, struct kap_value *ret)
+static bool parse_bool(struct kap_str s, struct kap_value *ret)
 {
     static const char *const yes[] = { "1", "t", "T", "true", "TRUE", "True" };
     static const char *const no[] = { "0", "f", "F", "false", "FALSE", "False" };
@@ -86,7 +87,7 @@ static bool to_bool(struct kap_str s, struct kap_value *ret)
 }
 
 /* A value in the type of the default; false: it cannot be converted. */
-static bool convert(const struct kap_value *v, enum kap_type type, struct kap_value *ret)
+static bool convert_value(const struct kap_value *v, enum kap_type type, struct kap_value *ret)
 {
     *ret = *v;
     if (v->type == type)
@@ -108,15 +109,15 @@ static bool convert(const struct kap_value *v, enum kap_type type, struct kap_va
         break;
     case KAP_BOOL:
         if (v->type == KAP_STRING)
-            return to_bool(v->s, ret);
+            return parse_bool(v->s, ret);
         break;
     default: break;
     }
     return ret->type == type;
 }
 
-static struct kap_value look_up(struct kap_node *n, struct state *s, const struct kap_keyed_value *d,
-                                const struct kap_group *g)
+static struct kap_value look_up_value(struct kap_node *n, struct state *s, const struct kap_keyed_value *d,
+                                      const struct kap_group *g)
 {
     const struct kap_value *v = NULL;
     size_t i = 0;
@@ -125,7 +126,7 @@ static struct kap_value look_up(struct kap_node *n, struct state *s, const struc
     if (!v || v->type == KAP_MISSING)
         return d->v;
     struct kap_value ret;
-    if (convert(v, d->v.type, &ret))
+    if (convert_value(v, d->v.type, &ret))
         return ret;
     kap_sideload_report_wrong_type(s->user, s->paths[i - 1], d->key->s, kap_go_type(d->v.type));
     kap_node_error(n, g, "failed to load key: cannot convert value of type %s to type %s (key %s)",
@@ -134,42 +135,42 @@ static struct kap_value look_up(struct kap_node *n, struct state *s, const struc
 }
 
 /* p with what was loaded; tags are a reference. */
-static struct kap_point loaded(struct kap_node *n, struct state *s, const struct kap_point *p)
+static struct kap_point add_loaded_values(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     struct kap_error err;
     struct kap_point q = *p;
     s->source = kap_sideload_get_values(s->user, n);
     kap_tags_ref(q.tags);
-    if (find_paths(n, s, p, &err) != KAP_OK) {
+    if (expand_paths(n, s, p, &err) != KAP_OK) {
         kap_node_error(n, p->group, "failed to evaluate order template: %s", err.msg);
         return q;
     }
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
     for (size_t i = 0; i < s->cfg->fields.n; i++)
-        kap_field_buf_set(&s->fields, s->cfg->fields.v[i].key, look_up(n, s, &s->cfg->fields.v[i], p->group));
+        kap_field_buf_set(&s->fields, s->cfg->fields.v[i].key, look_up_value(n, s, &s->cfg->fields.v[i], p->group));
     q.fields = s->fields.v;
     q.nfields = s->fields.n;
     if (!s->cfg->tags.n)
         return q;
     kap_tag_buf_copy(&s->tags, p->tags);
     for (size_t i = 0; i < s->cfg->tags.n; i++)
-        kap_tag_buf_set(&s->tags, s->cfg->tags.v[i].key, look_up(n, s, &s->cfg->tags.v[i], p->group).s);
+        kap_tag_buf_set(&s->tags, s->cfg->tags.v[i].key, look_up_value(n, s, &s->cfg->tags.v[i], p->group).s);
     kap_tags_unref(q.tags);
     q.tags = kap_tag_buf_tags(&s->tags);
     return q;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    struct kap_point q = loaded(n, s, p);
+    struct kap_point q = add_loaded_values(n, s, p);
     q.group = q.tags == p->tags ? kap_group_ref(p->group) : kap_regroup(n, p->group, p->name, q.tags);
     kap_emit_point(n, &q);
     kap_group_unref(kap_node_groups(n), q.group);
     kap_tags_unref(q.tags);
 }
 
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
     for (size_t i = 0; i < s->cfg->tags.n; i++)
@@ -178,9 +179,9 @@ static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_
     kap_emit_barrier(n, b);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    const struct kap_point q = loaded(n, state, p);
+    const struct kap_point q = add_loaded_values(n, state, p);
     kap_emit_batch_point(n, &q);
     kap_tags_unref(q.tags);
 }
@@ -197,7 +198,7 @@ static enum kap_status set_tag(void *config, struct kap_arena *arena, const stru
     return kap_keyed_set_string(&((struct config *)config)->tags, arena, args, nargs, "tag", err);
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     return kap_keyed_check_fields(&((const struct config *)node->config)->fields, err);
 }
@@ -235,9 +236,9 @@ static const struct kap_node_run run = {
     .state_size = sizeof(struct state),
     .open = open_sideload,
     .close = close_sideload,
-    .point = point,
-    .batch_point = batch_point,
-    .barrier = barrier,
+    .point = on_point,
+    .batch_point = on_batch_point,
+    .barrier = on_barrier,
 };
 
 const struct kap_node_type kap_node_sideload = {
@@ -249,6 +250,6 @@ const struct kap_node_type kap_node_sideload = {
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &run,
 };

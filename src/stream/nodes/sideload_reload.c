@@ -9,22 +9,22 @@
 #include "base/problems.h"
 #include "stream/runtime/node.h"
 
-enum { THREADS = 32 };
+enum { READ_THREADS_MAX = 32 };
 #define OVERDUE_NS \
     KAP_MINUTE /* Values apply then whatever the time of the input is, as its clock may have been set back. */
 
 struct kap_sideload_user {
     struct kap_sideload_user *next, **at;
-    struct kap_sideload_source *current; /* Only the node changes it. */
-    struct kap_sideload_source *read;    /* not applied yet; may be NULL */
+    struct kap_sideload_source *current;   /* Only the node changes it. */
+    struct kap_sideload_source *unapplied; /* not applied yet; may be NULL */
     struct version {
         struct kap_sideload_source *source;
         int64_t after_ns, applied_ns;
-    } due[2]; /* the oldest and the newest reload that the node has not reached */
-    size_t ndue;
+    } queued[2]; /* the oldest and the newest reload that the node has not reached */
+    size_t nqueued;
     char *error; /* for the node; may be NULL */
     bool has_failed;
-    _Atomic bool has_news, has_wrong_type;
+    _Atomic bool has_update, has_wrong_type;
 };
 
 struct reading {
@@ -35,7 +35,7 @@ struct reading {
 struct reload { /* A thread that hangs may outlive the call. */
     struct kap_services services;
     struct kap_map *readings; /* by the keys of the sources */
-    size_t next, left, refs;
+    size_t next, unfinished, refs;
     bool is_over;
 };
 
@@ -63,7 +63,7 @@ struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *sour
     return u;
 }
 
-static void end_unused_problem(struct kap_str name)
+static void end_problem_if_solved(struct kap_str name)
 {
     for (const struct kap_sideload_user *u = users; u; u = u->next)
         if ((u->has_failed || u->has_wrong_type) && kap_str_eq(kap_sideload_source_get_name(u->current), name))
@@ -80,32 +80,33 @@ void kap_sideload_remove_user(struct kap_sideload_user *u)
     if (u->next)
         u->next->at = u->at;
     if (u->has_failed || u->has_wrong_type)
-        end_unused_problem(kap_sideload_source_get_name(u->current));
+        end_problem_if_solved(kap_sideload_source_get_name(u->current));
     kap_unlock(&lock);
-    while (u->ndue)
-        kap_sideload_source_unref(u->due[--u->ndue].source);
+    while (u->nqueued)
+        kap_sideload_source_unref(u->queued[--u->nqueued].source);
     kap_sideload_source_unref(u->current);
-    kap_sideload_source_unref(u->read);
+    kap_sideload_source_unref(u->unapplied);
     kap_free(u->error);
     kap_free(u);
 }
 
 const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_user *u, struct kap_node *n)
 {
-    if (!u->has_news)
+    if (!u->has_update)
         return u->current;
     const int64_t input_ns = kap_node_input_time(n), now_ns = kap_clock_mono(&kap_clock_system);
     kap_lock(&lock);
     KAP_AUTO_FREE char *error = KAP_STEAL(u->error);
-    for (; u->ndue && (input_ns > u->due[0].after_ns || now_ns - u->due[0].applied_ns > OVERDUE_NS); u->ndue--) {
-        replace_source(&u->current, u->due[0].source);
-        u->due[0] = u->due[1];
+    for (; u->nqueued && (input_ns > u->queued[0].after_ns || now_ns - u->queued[0].applied_ns > OVERDUE_NS);
+         u->nqueued--) {
+        replace_source(&u->current, u->queued[0].source);
+        u->queued[0] = u->queued[1];
         if (u->has_wrong_type) {
             u->has_wrong_type = false;
-            end_unused_problem(kap_sideload_source_get_name(u->current));
+            end_problem_if_solved(kap_sideload_source_get_name(u->current));
         }
     }
-    u->has_news = u->ndue > 0;
+    u->has_update = u->nqueued > 0;
     kap_unlock(&lock);
     if (error)
         kap_node_error(n, NULL, "failed to reload: %s", error);
@@ -142,7 +143,7 @@ static void release_reload(struct reload *r)
     kap_free(r);
 }
 
-static void read_in_turn(void *reload)
+static void read_sources_thread(void *reload)
 {
     struct reload *r = reload;
     kap_lock(&lock);
@@ -152,7 +153,7 @@ static void read_in_turn(void *reload)
         (void)kap_sideload_source_read_again(own.old, &r->services, &own.fresh, &own.err);
         kap_lock(&lock);
         *shared = own;
-        r->left--;
+        r->unfinished--;
         pthread_cond_broadcast(&was_read);
     }
     release_reload(r);
@@ -169,28 +170,28 @@ static void list_sources(struct reload *r)
         reading->old = kap_sideload_source_ref(u->current);
         (void)kap_fail(&reading->err, KAP_ETIMEOUT, "it was not read in time");
         kap_map_put(r->readings, key, reading);
-        r->left++;
+        r->unfinished++;
     }
 }
 
-static void hand_out_results(const struct reload *r)
+static void distribute_results(const struct reload *r)
 {
     for (struct kap_sideload_user *u = users; u; u = u->next) {
         const struct reading *reading = kap_map_get(r->readings, kap_sideload_source_get_key(u->current));
         if (!reading || !kap_sideload_source_uses_services(u->current, &r->services))
             continue;
-        replace_source(&u->read, reading->fresh ? kap_sideload_source_ref(reading->fresh) : NULL);
+        replace_source(&u->unapplied, reading->fresh ? kap_sideload_source_ref(reading->fresh) : NULL);
         kap_free(u->error);
         u->has_failed = !reading->fresh;
         u->has_wrong_type = false;
         u->error = u->has_failed ? kap_strdup(reading->err.msg) : NULL;
-        u->has_news = true;
+        u->has_update = true;
     }
 }
 
 static void report_failures(const struct reload *r, struct kap_buf *failures)
 {
-    const uint64_t mark = kap_problems_take_mark();
+    const uint64_t mark = kap_problems_new_generation();
     struct kap_str key;
     void *next;
     for (size_t i = 0; kap_map_next(r->readings, &i, &key, &next);) {
@@ -201,7 +202,7 @@ static void report_failures(const struct reload *r, struct kap_buf *failures)
         KAP_AUTO_FREE char *text = kap_asprintf("the sideload source %.*s keeps its previous values: %s",
                                                 KAP_STR_ARG(name), reading->err.msg);
         kap_problem_raise(KAP_PROBLEM_SIDELOAD_FAILS, name, "%s", text);
-        end_unused_problem(name);
+        end_problem_if_solved(name);
         kap_add_str(failures, key);
         kap_add_str(failures, kap_str(text));
     }
@@ -215,12 +216,12 @@ void kap_sideload_read_sources(const struct kap_services *services, struct kap_b
     *r = (struct reload){ *services, kap_map_new(), .refs = 1 };
     kap_lock(&lock);
     list_sources(r);
-    for (size_t i = 0; i < KAP_MIN(r->left, (size_t)THREADS); i++)
-        r->refs += kap_run_in_background("sideload", read_in_turn, r);
-    for (int64_t left_ns; r->left && (left_ns = until_ns - kap_clock_mono(&kap_clock_system)) > 0;)
+    for (size_t i = 0; i < KAP_MIN(r->unfinished, (size_t)READ_THREADS_MAX); i++)
+        r->refs += kap_run_in_background("sideload", read_sources_thread, r);
+    for (int64_t left_ns; r->unfinished && (left_ns = until_ns - kap_clock_mono(&kap_clock_system)) > 0;)
         (void)kap_cond_wait_for(&was_read, &lock, left_ns);
     r->is_over = true;
-    hand_out_results(r);
+    distribute_results(r);
     report_failures(r, failures);
     release_reload(r);
     kap_unlock(&lock);
@@ -241,15 +242,15 @@ void kap_sideload_apply_sources(int64_t after_ns, struct kap_str failures)
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     kap_lock(&lock);
     for (struct kap_sideload_user *u = users; u; u = u->next) {
-        if (!u->read || has_failure(failures, kap_sideload_source_get_key(u->current))) {
-            replace_source(&u->read, NULL);
+        if (!u->unapplied || has_failure(failures, kap_sideload_source_get_key(u->current))) {
+            replace_source(&u->unapplied, NULL);
             continue;
         }
-        if (u->ndue == KAP_COUNT(u->due))
-            kap_sideload_source_unref(u->due[--u->ndue].source);
-        u->due[u->ndue++] = (struct version){ u->read, after_ns, now_ns };
-        u->read = NULL;
-        u->has_news = true;
+        if (u->nqueued == KAP_COUNT(u->queued))
+            kap_sideload_source_unref(u->queued[--u->nqueued].source);
+        u->queued[u->nqueued++] = (struct version){ u->unapplied, after_ns, now_ns };
+        u->unapplied = NULL;
+        u->has_update = true;
     }
     kap_unlock(&lock);
 }

@@ -56,7 +56,7 @@ static struct values values_new(void)
     return (struct values){ .arena = kap_arena_new(), .files = kap_map_new() };
 }
 
-static struct kap_value json_value(struct kap_arena *arena, const json_t *j)
+static struct kap_value convert_json_value(struct kap_arena *arena, const json_t *j)
 {
     if (json_is_integer(j))
         return kap_value_i(json_integer_value(j));
@@ -78,9 +78,9 @@ static void put_object(struct values *v, struct kap_str path, json_t *object, co
     json_object_foreach(object, key, value)
     {
         struct entry *e = KAP_ARENA_NEW(v->arena, struct entry);
-        e->typed = e->text = json_value(v->arena, value);
+        e->typed = e->text = convert_json_value(v->arena, value);
         if (json_is_number(value) || json_is_boolean(value))
-            e->text = json_value(v->arena, json_object_get(texts, key));
+            e->text = convert_json_value(v->arena, json_object_get(texts, key));
         kap_map_put(file, kap_str(key), e);
     }
     kap_map_free(kap_map_put(v->files, path, file));
@@ -125,8 +125,8 @@ static enum kap_status read_trees(struct kap_str text, bool is_yaml, json_t **ty
 }
 
 /* An empty YAML file has no values; what is nested has none that a point could take. */
-static enum kap_status parse(struct values *v, struct kap_str path, bool is_yaml, struct kap_buf *text,
-                             struct kap_error *err)
+static enum kap_status parse_file(struct values *v, struct kap_str path, bool is_yaml, struct kap_buf *text,
+                                  struct kap_error *err)
 {
     json_t *doc = NULL, *texts = NULL;
     enum kap_status status = kap_text_decode(text, err);
@@ -166,8 +166,8 @@ static enum kap_status read_file(int fd, const char *path, struct kap_buf *text,
 static enum kap_status load_file(struct values *v, int dir, const char *name, const char *rel, struct kap_error *err)
 {
     const struct kap_str path = kap_str(rel);
-    const bool yaml = kap_str_has_extension(path, ".yml") || kap_str_has_extension(path, ".yaml");
-    if (!yaml && !kap_str_has_extension(path, ".json"))
+    const bool is_yaml = kap_str_has_extension(path, ".yml") || kap_str_has_extension(path, ".yaml");
+    if (!is_yaml && !kap_str_has_extension(path, ".json"))
         return KAP_OK;
     if (kap_map_len(v->files) >= FILES_MAX)
         return kap_fail(err, KAP_ELIMIT, "more than %d values files", FILES_MAX);
@@ -178,7 +178,7 @@ static enum kap_status load_file(struct values *v, int dir, const char *name, co
     enum kap_status status = read_file(fd, rel, &text, err);
     close(fd);
     if (status == KAP_OK)
-        status = parse(v, path, yaml, &text, err);
+        status = parse_file(v, path, is_yaml, &text, err);
     return status;
 }
 
@@ -281,8 +281,8 @@ static enum kap_status load_values(struct kap_sideload_source *s, const struct k
     return status;
 }
 
-static enum kap_status locate(struct kap_sideload_source *s, const struct kap_services *services, struct kap_str source,
-                              struct kap_error *err)
+static enum kap_status resolve_location(struct kap_sideload_source *s, const struct kap_services *services,
+                                        struct kap_str source, struct kap_error *err)
 {
     const struct kap_url url = kap_url_split(source);
     if (kap_str_is(url.scheme, "file")) {
@@ -315,7 +315,7 @@ enum kap_status kap_sideload_source_new(const struct kap_services *services, str
 {
     struct kap_sideload_source *s = KAP_NEW(struct kap_sideload_source);
     s->refs = 1;
-    enum kap_status status = locate(s, services, source, err);
+    enum kap_status status = resolve_location(s, services, source, err);
     if (status == KAP_OK)
         status = load_values(s, services, NULL, err);
     if (status != KAP_OK && s->url) {

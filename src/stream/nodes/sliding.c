@@ -4,14 +4,14 @@
 /* Up to so many chunks going through all of them costs less than keeping parts. */
 enum { DIRECT_CHUNKS = 8 };
 
-static uint64_t first_chunk(const struct kap_ring *r)
+static uint64_t get_first_chunk(const struct kap_ring *r)
 {
     return r->chunks - (r->skip + r->n + KAP_RING_CHUNK - 1) / KAP_RING_CHUNK;
 }
 
 size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at)
 {
-    return (size_t)(at - first_chunk(col->ring) * KAP_RING_CHUNK - col->ring->skip);
+    return (size_t)(at - get_first_chunk(col->ring) * KAP_RING_CHUNK - col->ring->skip);
 }
 
 void kap_sliding_done(struct kap_sliding *s)
@@ -20,29 +20,29 @@ void kap_sliding_done(struct kap_sliding *s)
     *s = (struct kap_sliding){ 0 };
 }
 
-static struct kap_sliding_part go_through(const struct kap_part_ops *ops, const struct kap_reduce_column *col)
+static struct kap_sliding_part scan_column(const struct kap_part_ops *ops, const struct kap_reduce_column *col)
 {
     struct kap_sliding_part all = { 0 };
-    uint64_t at = first_chunk(col->ring) * KAP_RING_CHUNK;
+    uint64_t at = get_first_chunk(col->ring) * KAP_RING_CHUNK;
     for (struct kap_ring_span span = { 0 }; kap_ring_next_span(col->ring, col->key, &span); at += KAP_RING_CHUNK)
         ops->scan(&all, &span, col->type, at + span.at);
     return all;
 }
 
-static struct kap_sliding_part part_of(const struct kap_part_ops *ops, const struct kap_reduce_column *col,
-                                       const struct kap_ring_span *span, uint64_t chunk)
+static struct kap_sliding_part scan_chunk(const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+                                          const struct kap_ring_span *span, uint64_t chunk)
 {
     struct kap_sliding_part p = { 0 };
     ops->scan(&p, span, col->type, chunk * KAP_RING_CHUNK + span->at);
     return p;
 }
 
-static void join(const struct kap_part_ops *ops, const struct kap_reduce_column *col, struct kap_sliding_part *p,
-                 const struct kap_sliding_part *later)
+static void join_parts(const struct kap_part_ops *ops, const struct kap_reduce_column *col, struct kap_sliding_part *p,
+                       const struct kap_sliding_part *later)
 {
-    if (!p->any)
+    if (!p->has_points)
         *p = *later;
-    else if (later->any)
+    else if (later->has_points)
         ops->join(p, later, col->type);
 }
 
@@ -58,44 +58,44 @@ static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, co
     struct kap_ring_span span = { 0 };
     (void)kap_ring_next_span(col->ring, col->key, &span); /* the first chunk is not whole */
     for (size_t i = 0; i < n && kap_ring_next_span(col->ring, col->key, &span); i++)
-        s->front[i] = part_of(ops, col, &span, first + i);
+        s->front[i] = scan_chunk(ops, col, &span, first + i);
     for (size_t i = n - 1; i-- > 0;)
-        join(ops, col, &s->front[i], &s->front[i + 1]);
+        join_parts(ops, col, &s->front[i], &s->front[i + 1]);
     s->first = first;
     s->end = s->back_end = end;
     s->type = col->type;
     s->back = (struct kap_sliding_part){ 0 };
-    s->last = span;
+    s->last_span = span;
 }
 
 static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                       uint64_t end)
 {
-    while (s->back_end < end && kap_ring_next_span(col->ring, col->key, &s->last)) {
-        const struct kap_sliding_part p = part_of(ops, col, &s->last, s->back_end++);
-        join(ops, col, &s->back, &p);
+    while (s->back_end < end && kap_ring_next_span(col->ring, col->key, &s->last_span)) {
+        const struct kap_sliding_part p = scan_chunk(ops, col, &s->last_span, s->back_end++);
+        join_parts(ops, col, &s->back, &p);
     }
 }
 
 struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
                                               const struct kap_reduce_column *col)
 {
-    const uint64_t first = first_chunk(col->ring), last = col->ring->chunks - 1;
+    const uint64_t first = get_first_chunk(col->ring), last = col->ring->chunks - 1;
     if (last - first < DIRECT_CHUNKS)
-        return go_through(ops, col);
+        return scan_column(ops, col);
     if (s->end <= first + 1 || s->type != col->type)
         make_front(s, ops, col, first + 1, last);
     else
         grow_back(s, ops, col, last);
     struct kap_ring_span span = { 0 };
     (void)kap_ring_next_span(col->ring, col->key, &span);
-    struct kap_sliding_part all = part_of(ops, col, &span, first);
-    join(ops, col, &all, &s->front[first + 1 - s->first]);
-    join(ops, col, &all, &s->back);
-    span = s->last;
+    struct kap_sliding_part all = scan_chunk(ops, col, &span, first);
+    join_parts(ops, col, &all, &s->front[first + 1 - s->first]);
+    join_parts(ops, col, &all, &s->back);
+    span = s->last_span;
     if (kap_ring_next_span(col->ring, col->key, &span)) {
-        const struct kap_sliding_part p = part_of(ops, col, &span, last);
-        join(ops, col, &all, &p);
+        const struct kap_sliding_part p = scan_chunk(ops, col, &span, last);
+        join_parts(ops, col, &all, &p);
     }
     return all;
 }
@@ -104,7 +104,7 @@ static void scan_sum(struct kap_sliding_part *p, const struct kap_ring_span *spa
 {
     for (uint32_t i = 0; i < span->n; i++)
         p->v.i = kap_add_wrap(p->v.i, span->v[i].i);
-    p->any = true;
+    p->has_points = true;
 }
 
 static void join_sum(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)

@@ -13,7 +13,7 @@
 #include "stream/nodes/reduce.h"
 
 struct kap_sliding_part {
-    bool any;
+    bool has_points;
     uint64_t at; /* of a chosen point: its place in all that went through the ring */
     int64_t time_ns;
     union kap_ring_cell v, w; /* what the function needs */
@@ -32,8 +32,8 @@ struct kap_sliding {
     size_t cap;
     uint64_t first, end, back_end; /* numbers of chunks */
     enum kap_type type;
-    struct kap_sliding_part back; /* chunks end .. back_end - 1 */
-    struct kap_ring_span last;    /* of chunk back_end - 1 */
+    struct kap_sliding_part back;   /* chunks end .. back_end - 1 */
+    struct kap_ring_span last_span; /* of chunk back_end - 1 */
 };
 
 struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,

@@ -10,7 +10,7 @@ struct acc {
     struct kap_sliding sliding;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     struct acc *a = acc;
     a->is_int = type == KAP_INT;
@@ -20,7 +20,7 @@ static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type ty
     a->max_f = -INFINITY;
 }
 
-static void put(struct acc *a, union kap_ring_cell v)
+static void update_bounds(struct acc *a, union kap_ring_cell v)
 {
     if (a->is_int) {
         a->min_i = v.i < a->min_i ? v.i : a->min_i;
@@ -31,17 +31,17 @@ static void put(struct acc *a, union kap_ring_cell v)
     }
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     union kap_ring_cell cell = { .i = v.i };
     if (v.type == KAP_FLOAT)
         cell.f = v.f;
-    put(acc, cell);
+    update_bounds(acc, cell);
     return KAP_REDUCE_PASS;
 }
 
-static void to_floats(void *acc)
+static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
     a->is_int = false;
@@ -49,28 +49,28 @@ static void to_floats(void *acc)
     a->max_f = (double)a->max_i;
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
-    kap_results_add(out, (struct kap_reduced){ .v = a->is_int ? kap_value_i(kap_sub_wrap(a->max_i, a->min_i))
-                                                              : kap_value_f(a->max_f - a->min_f) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = a->is_int ? kap_value_i(kap_sub_wrap(a->max_i, a->min_i))
+                                                                    : kap_value_f(a->max_f - a->min_f) });
 }
 
 /* v: the smallest, w: the largest. */
-static void scan(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
+static void scan_span(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     struct acc a;
-    reset(&a, NULL, type);
-    if (p->any && type == KAP_INT) {
+    reset_acc(&a, NULL, type);
+    if (p->has_points && type == KAP_INT) {
         a.min_i = p->v.i;
         a.max_i = p->w.i;
-    } else if (p->any) {
+    } else if (p->has_points) {
         a.min_f = p->v.f;
         a.max_f = p->w.f;
     }
     for (uint32_t i = 0; i < span->n; i++)
-        put(&a, span->v[i]);
-    p->any = true;
+        update_bounds(&a, span->v[i]);
+    p->has_points = true;
     if (type == KAP_INT) {
         p->v.i = a.min_i;
         p->w.i = a.max_i;
@@ -80,7 +80,7 @@ static void scan(struct kap_sliding_part *p, const struct kap_ring_span *span, e
     }
 }
 
-static void join(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
+static void join_parts(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (type == KAP_INT) {
         p->v.i = later->v.i < p->v.i ? later->v.i : p->v.i;
@@ -91,21 +91,21 @@ static void join(struct kap_sliding_part *p, const struct kap_sliding_part *late
     }
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                          struct kap_results *out)
 {
-    static const struct kap_part_ops ops = { scan, join };
+    static const struct kap_part_ops ops = { scan_span, join_parts };
     const struct kap_sliding_part p = kap_sliding_aggregate(&((struct acc *)acc)->sliding, &ops, col);
-    kap_results_add(out, (struct kap_reduced){ .v = col->type == KAP_INT ? kap_value_i(kap_sub_wrap(p.w.i, p.v.i))
-                                                                         : kap_value_f(p.w.f - p.v.f) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = col->type == KAP_INT ? kap_value_i(kap_sub_wrap(p.w.i, p.v.i))
+                                                                               : kap_value_f(p.w.f - p.v.f) });
 }
 
-static void done(void *acc)
+static void free_acc_memory(void *acc)
 {
     kap_sliding_done(&((struct acc *)acc)->sliding);
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     const struct acc *a = acc;
     kap_snap_i64(w, a->min_i);
@@ -114,7 +114,7 @@ static void save(const void *acc, struct kap_snap *w)
     kap_snap_f64(w, a->max_f);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
     a->min_i = kap_snap_get_i64(r);
@@ -126,15 +126,15 @@ static void load(void *acc, struct kap_snap *r)
 static const struct kap_reducer reducer = {
     .name = "spread",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .reset = reset,
-    .add = add,
-    .to_floats = to_floats,
-    .emit = emit,
-    .column = column,
+    .reset = reset_acc,
+    .add = add_value,
+    .to_floats = convert_to_floats,
+    .emit = compute_result,
+    .column = reduce_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
-    .done = done,
-    .save = save,
-    .load = load,
+    .done = free_acc_memory,
+    .save = save_acc,
+    .load = load_acc,
 };
 
 KAP_REDUCE_NODE(spread, "spread", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,

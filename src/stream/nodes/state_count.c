@@ -1,7 +1,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/state_tracking.h"
 
-static void init(void *config)
+static void init_config(void *config)
 {
     struct kap_tracking_config *c = config;
     c->as = KAP_STR("state_count");
@@ -23,7 +23,7 @@ const struct kap_node_type kap_node_state_count = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct kap_tracking_config),
-    .init = init,
+    .init = init_config,
     .args = kap_tracking_args,
     .props = props,
     .precheck = kap_tracking_precheck,

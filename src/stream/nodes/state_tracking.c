@@ -14,8 +14,8 @@ struct state {
     struct kap_field_buf fields;
 };
 
-struct run {
-    bool inside;
+struct streak {
+    bool is_true;
     int64_t since_ns, count;
     int64_t last_ns; /* the latest point */
 };
@@ -23,9 +23,9 @@ struct run {
 /* Points that come late are followed by themselves, so that they end nothing. */
 struct group {
     struct kap_lambda_state *lambda;
-    bool seen, late;      /* seen: there is a last_ns; late: the latest point came late */
-    struct run now, held; /* held: of the late ones */
-    int64_t before_ns;    /* with acrossBatches(): the latest point of the batches before */
+    bool has_points, was_late;          /* seen: there is a last_ns; late: the latest point came late */
+    struct streak current, late_streak; /* held: of the late ones */
+    int64_t covered_until_ns;           /* with acrossBatches(): the latest point of the batches before */
 };
 
 static enum kap_status open_tracking(struct kap_node *n, void *state, struct kap_error *err)
@@ -43,177 +43,181 @@ static void close_tracking(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
-static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+static void open_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     ((struct group *)gs)->lambda = kap_lambda_state_new(((struct state *)state)->lambda);
 }
 
-static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+static void close_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     kap_lambda_state_free(((struct group *)gs)->lambda);
 }
 
-static struct kap_value track(const struct state *s, struct run *r, int64_t time_ns, bool inside)
+static struct kap_value update_streak(const struct state *s, struct streak *r, int64_t time_ns, bool is_true)
 {
-    if (inside && !r->inside) {
+    if (is_true && !r->is_true) {
         r->since_ns = time_ns;
         r->count = 0;
     }
-    r->inside = inside;
+    r->is_true = is_true;
     r->last_ns = time_ns;
     if (s->cfg->counts_points)
-        return kap_value_i(inside ? ++r->count : -1);
-    return kap_value_f(inside ? (double)KAP_MAX(time_ns - r->since_ns, 0) / (double)s->cfg->unit_ns : -1);
+        return kap_value_i(is_true ? ++r->count : -1);
+    return kap_value_f(is_true ? (double)KAP_MAX(time_ns - r->since_ns, 0) / (double)s->cfg->unit_ns : -1);
 }
 
 /* A late point shows that the state was different in between. */
-static struct kap_value track_late(const struct state *s, struct group *g, int64_t time_ns, bool inside)
+static struct kap_value track_late(const struct state *s, struct group *g, int64_t time_ns, bool is_true)
 {
-    struct run *now = &g->now;
-    if (inside && now->inside && s->cfg->counts_points)
-        return kap_value_i(++now->count);
-    if (inside && now->inside && time_ns >= now->since_ns)
-        return kap_value_f((double)(time_ns - now->since_ns) / (double)s->cfg->unit_ns);
-    if (!inside && now->inside && time_ns >= now->since_ns) {
-        now->since_ns = now->last_ns;
-        now->count = 1;
+    struct streak *current = &g->current;
+    if (is_true && current->is_true && s->cfg->counts_points)
+        return kap_value_i(++current->count);
+    if (is_true && current->is_true && time_ns >= current->since_ns)
+        return kap_value_f((double)(time_ns - current->since_ns) / (double)s->cfg->unit_ns);
+    if (!is_true && current->is_true && time_ns >= current->since_ns) {
+        current->since_ns = current->last_ns;
+        current->count = 1;
     }
-    if (!g->late || time_ns < g->held.last_ns)
-        g->held.inside = false;
-    return track(s, &g->held, time_ns, inside);
+    if (!g->was_late || time_ns < g->late_streak.last_ns)
+        g->late_streak.is_true = false;
+    return update_streak(s, &g->late_streak, time_ns, is_true);
 }
 
 /* The points of a batch by itself are taken in their order. */
-static struct kap_value track_point(const struct state *s, struct group *g, int64_t time_ns, bool inside, bool in_batch)
+static struct kap_value track_point(const struct state *s, struct group *g, int64_t time_ns, bool is_true,
+                                    bool in_batch)
 {
-    const bool late = !in_batch && g->seen && time_ns < g->now.last_ns;
-    const struct kap_value v = late ? track_late(s, g, time_ns, inside) : track(s, &g->now, time_ns, inside);
-    g->late = late;
-    g->seen = true;
+    const bool is_late = !in_batch && g->has_points && time_ns < g->current.last_ns;
+    const struct kap_value v = is_late ? track_late(s, g, time_ns, is_true)
+                                       : update_streak(s, &g->current, time_ns, is_true);
+    g->was_late = is_late;
+    g->has_points = true;
     return v;
 }
 
 /* The point with the new field; false: it is dropped and the state stays. */
-static bool make(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p, bool in_batch,
-                 struct kap_point *q)
+static bool make_output_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
+                              bool in_batch, struct kap_point *q)
 {
     struct kap_error err;
-    bool inside;
-    if (kap_node_predicate(n, s->lambda, g->lambda, p, &inside, &err) != KAP_OK) {
+    bool is_true;
+    if (kap_node_predicate(n, s->lambda, g->lambda, p, &is_true, &err) != KAP_OK) {
         kap_node_error(n, p->group, "error while evaluating expression: %s", err.msg);
         return false;
     }
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
-    kap_field_buf_set(&s->fields, s->as, track_point(s, g, p->time_ns, inside, in_batch));
+    kap_field_buf_set(&s->fields, s->as, track_point(s, g, p->time_ns, is_true, in_batch));
     *q = kap_point_with(p, &s->fields);
     return true;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct kap_point q;
-    if (make(n, state, gs, p, false, &q))
+    if (make_output_point(n, state, gs, p, false, &q))
         kap_emit_point(n, &q);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
     if (((const struct state *)state)->cfg->across_batches)
-        g->before_ns = g->seen ? g->now.last_ns : INT64_MIN;
+        g->covered_until_ns = g->has_points ? g->current.last_ns : INT64_MIN;
     else
-        g->now.inside = false;
+        g->current.is_true = false;
     kap_emit_begin(n, b);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     const bool across = ((const struct state *)state)->cfg->across_batches;
     struct kap_point q;
-    if (across && p->time_ns <= ((const struct group *)gs)->before_ns)
+    if (across && p->time_ns <= ((const struct group *)gs)->covered_until_ns)
         return;
-    if (make(n, state, gs, p, !across, &q))
+    if (make_output_point(n, state, gs, p, !across, &q))
         kap_emit_batch_point(n, &q);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct group *g = gs;
     if (!kg)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
-    kap_snap_u64(&w, g->now.inside);
-    kap_snap_i64(&w, g->now.since_ns);
-    kap_snap_i64(&w, g->now.count);
-    kap_snap_u64(&w, g->seen);
-    kap_snap_i64(&w, g->now.last_ns);
-    kap_snap_u64(&w, g->late);
-    kap_snap_u64(&w, g->held.inside);
-    kap_snap_i64(&w, g->held.since_ns);
-    kap_snap_i64(&w, g->held.count);
-    kap_snap_i64(&w, g->held.last_ns);
+    kap_snap_u64(&w, g->current.is_true);
+    kap_snap_i64(&w, g->current.since_ns);
+    kap_snap_i64(&w, g->current.count);
+    kap_snap_u64(&w, g->has_points);
+    kap_snap_i64(&w, g->current.last_ns);
+    kap_snap_u64(&w, g->was_late);
+    kap_snap_u64(&w, g->late_streak.is_true);
+    kap_snap_i64(&w, g->late_streak.since_ns);
+    kap_snap_i64(&w, g->late_streak.count);
+    kap_snap_i64(&w, g->late_streak.last_ns);
     kap_snap_lambda(&w, g->lambda);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct group *g = gs;
     if (!kg || !data.n)
         return KAP_OK;
     struct kap_snap r;
     KAP_TRY(kap_snap_reader_since(&r, data, 1, SNAPSHOT_VERSION, err));
-    g->now.inside = kap_snap_get_u64(&r) != 0;
-    g->now.since_ns = kap_snap_get_i64(&r);
-    g->now.count = kap_snap_get_i64(&r);
+    g->current.is_true = kap_snap_get_u64(&r) != 0;
+    g->current.since_ns = kap_snap_get_i64(&r);
+    g->current.count = kap_snap_get_i64(&r);
     if (r.version > 1) {
-        g->seen = kap_snap_get_u64(&r) != 0;
-        g->now.last_ns = kap_snap_get_i64(&r);
+        g->has_points = kap_snap_get_u64(&r) != 0;
+        g->current.last_ns = kap_snap_get_i64(&r);
     }
     if (r.version > 2) {
-        g->late = kap_snap_get_u64(&r) != 0;
-        g->held.inside = kap_snap_get_u64(&r) != 0;
-        g->held.since_ns = kap_snap_get_i64(&r);
-        g->held.count = kap_snap_get_i64(&r);
-        g->held.last_ns = kap_snap_get_i64(&r);
+        g->was_late = kap_snap_get_u64(&r) != 0;
+        g->late_streak.is_true = kap_snap_get_u64(&r) != 0;
+        g->late_streak.since_ns = kap_snap_get_i64(&r);
+        g->late_streak.count = kap_snap_get_i64(&r);
+        g->late_streak.last_ns = kap_snap_get_i64(&r);
     }
     KAP_TRY(kap_snap_get_lambda(&r, g->lambda, err));
     return kap_snap_end(&r, err);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct kap_tracking_config *cfg = node->config;
     kap_columns_pass(node, c, kap_sym(cfg->as));
-    kap_columns_expr(c, cfg->expression);
+    kap_columns_add_expr(c, cfg->expression);
 }
 
-static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
+                              void *ctx)
 {
     fn(ctx, ((const struct kap_tracking_config *)node->config)->expression);
 }
 
-#define TRACKED_NS (3600 * INT64_C(1000000000))
+#define LOOKBACK_MIN_NS (3600 * INT64_C(1000000000))
 #define COMPARED_MAX 1e18
 
 /* A state may have lasted for any time. What matters is whether it has reached the values that conditions ask for. The margin
  * contains the first point of such a state. */
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_tracking_config *cfg = node->config;
-    if (!kap_state_goes_on(node, cfg->across_batches))
+    if (!kap_is_state_continuous(node, cfg->across_batches))
         return;
-    const double compared = kap_lookback_compared(node, cfg->as);
+    const double compared = kap_lookback_find_threshold(node, cfg->as);
     const int64_t needed = (int64_t)KAP_MIN(cfg->counts_points ? compared : compared * (double)cfg->unit_ns,
                                             COMPARED_MAX);
-    ret->ns = cfg->counts_points ? TRACKED_NS : KAP_MAX(needed + KAP_MIN(needed, TRACKED_NS), TRACKED_NS);
+    ret->ns = cfg->counts_points ? LOOKBACK_MIN_NS
+                                 : KAP_MAX(needed + KAP_MIN(needed, LOOKBACK_MIN_NS), LOOKBACK_MIN_NS);
     ret->points = cfg->counts_points && needed > 0 ? needed + 1 : 0;
 }
 
-static int64_t latest_ns(const void *state, const void *gs)
+static int64_t get_latest_ns(const void *state, const void *gs)
 {
     const struct group *g = gs;
-    return g->seen ? g->now.last_ns : INT64_MIN;
+    return g->has_points ? g->current.last_ns : INT64_MIN;
 }
 
 enum kap_status kap_tracking_precheck(const struct kap_graph_node *node, struct kap_error *err)
@@ -238,15 +242,15 @@ const struct kap_node_run kap_tracking_run = {
     .group_size = sizeof(struct group),
     .open = open_tracking,
     .close = close_tracking,
-    .group_open = group_open,
-    .group_close = group_close,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .save = save,
-    .load = load,
-    .reach = reach,
-    .latest_ns = latest_ns,
-    .needs = needs,
-    .expressions = expressions,
+    .group_open = open_group,
+    .group_close = close_group,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .save = save_state,
+    .load = load_state,
+    .lookback = get_lookback,
+    .latest_ns = get_latest_ns,
+    .needed_columns = add_needed_columns,
+    .expressions = visit_expressions,
 };

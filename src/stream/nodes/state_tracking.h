@@ -19,7 +19,7 @@ struct kap_tracking_config {
         "default each batch begins anew.")
 
 /* Whether a node keeps its state from one message to the next: on a stream, and on batches with acrossBatches(). */
-static inline bool kap_state_goes_on(const struct kap_graph_node *node, bool across_batches)
+static inline bool kap_is_state_continuous(const struct kap_graph_node *node, bool across_batches)
 {
     return across_batches || node->parents[0]->edge == KAP_EDGE_STREAM;
 }

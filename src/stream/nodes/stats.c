@@ -12,28 +12,28 @@ struct config {
 
 struct state {
     uint64_t ticks;        /* since the start */
-    bool goes_on;          /* what was loaded is of this moment: there was no start in between */
+    bool is_resumed;       /* what was loaded is of this moment: there was no start in between */
     uint64_t ticks_before; /* of the run that ended before this start */
-    bool has_placeholder;  /* the latest report may have been that of report_nothing() */
-    bool kept_placeholder; /* the snapshot says so */
+    bool has_placeholder;  /* the latest report may have been that of report_placeholder() */
+    bool had_placeholder;  /* the snapshot says so */
 };
 
 struct group { /* that the source has emitted */
     int64_t points;
-    bool silent; /* since the start; it was there before */
+    bool is_silent; /* since the start; it was there before */
 };
 
 enum { TICK = 1 };
 /* A silent group is also kept across the next restart if this process ran too briefly to report it. */
 #define REPORTED_TICKS 3
 
-static void next_tick(struct kap_node *n)
+static void schedule_next_tick(struct kap_node *n)
 {
     const struct config *c = kap_node_config(n);
     kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
 }
 
-static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->interval_ns <= 0)
         return kap_fail(err, KAP_EINVAL, "stats node must have positive interval");
@@ -43,13 +43,13 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
 static enum kap_status open_stats(struct kap_node *n, void *state, struct kap_error *err)
 {
     const struct config *c = kap_node_config(n);
-    KAP_TRY(precheck(kap_node_graph(n), err));
+    KAP_TRY(precheck_config(kap_node_graph(n), err));
     kap_node_watch(n, c->source);
-    next_tick(n);
+    schedule_next_tick(n);
     return KAP_OK;
 }
 
-static void emit(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64_t points)
+static void emit_count(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64_t points)
 {
     struct kap_field emitted = { .key = kap_sym_c("emitted"), .v = kap_value_i(points) };
     const struct kap_point p = {
@@ -66,23 +66,23 @@ static void emit(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64
 }
 
 /* A node that has emitted nothing has no groups, but is reported too: a deadman waits for exactly that. */
-static struct kap_group *placeholder(struct kap_node *n)
+static struct kap_group *get_placeholder(struct kap_node *n)
 {
     const struct kap_dims none = { 0 };
     return kap_groups_get(kap_node_groups(n), &none, NULL, kap_tags_empty);
 }
 
-static void report_nothing(struct kap_node *n, int64_t time_ns)
+static void report_placeholder(struct kap_node *n, int64_t time_ns)
 {
-    struct kap_group *g = placeholder(n);
-    emit(n, g, time_ns, 0);
+    struct kap_group *g = get_placeholder(n);
+    emit_count(n, g, time_ns, 0);
     kap_group_unref(kap_node_groups(n), g);
 }
 
 /* No further point would end an alert about it. */
 static void delete_placeholder(struct kap_node *n)
 {
-    struct kap_group *g = placeholder(n), *kg;
+    struct kap_group *g = get_placeholder(n), *kg;
     bool is_real = false;
     void *gs;
     for (uint32_t i = 0; !is_real && kap_node_next_group(n, &i, &kg, &gs);)
@@ -92,87 +92,87 @@ static void delete_placeholder(struct kap_node *n)
     kap_group_unref(kap_node_groups(n), g);
 }
 
-static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     const struct config *c = kap_node_config(n);
     struct state *s = state;
     const int64_t time_ns = kap_time_truncate(now_ns, c->interval_ns);
     struct kap_group *kg;
     void *gs;
-    bool told = false;
+    bool has_reported = false;
     s->ticks++;
-    kap_node_watched(n, c->source);
-    for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &gs); told = true)
-        emit(n, kg, time_ns, ((const struct group *)gs)->points);
-    if (!told)
-        report_nothing(n, time_ns);
+    kap_node_update_watchers(n, c->source);
+    for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &gs); has_reported = true)
+        emit_count(n, kg, time_ns, ((const struct group *)gs)->points);
+    if (!has_reported)
+        report_placeholder(n, time_ns);
     else if (s->has_placeholder)
         delete_placeholder(n);
-    s->has_placeholder = !told;
-    next_tick(n);
+    s->has_placeholder = !has_reported;
+    schedule_next_tick(n);
 }
 
-static void emitted(struct kap_node *n, void *state, void *gs, int64_t points)
+static void on_source_emitted(struct kap_node *n, void *state, void *gs, int64_t points)
 {
     struct group *g = gs;
     g->points += points;
-    g->silent = false;
+    g->is_silent = false;
 }
 
-static bool prepare(struct kap_node *n, void *state)
+static bool prepare_save(struct kap_node *n, void *state)
 {
-    kap_node_watched(n, ((const struct config *)kap_node_config(n))->source);
+    kap_node_update_watchers(n, ((const struct config *)kap_node_config(n))->source);
     return true;
 }
 
 /* The later version has the same contents. It says that the latest report was that of the placeholder. */
 enum { VERSION = 2, PLACEHOLDER_VERSION = 3 };
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *g = gs;
     struct kap_snap w = kap_snap_writer(out, !kg && s->has_placeholder ? PLACEHOLDER_VERSION : VERSION);
     if (kg) {
         kap_snap_i64(&w, g->points);
-        kap_snap_byte(&w, g->silent);
+        kap_snap_byte(&w, g->is_silent);
     } else {
         kap_snap_i64(&w, kap_node_now(n));
         kap_snap_u64(&w, s->ticks);
     }
 }
-static enum kap_status load_state(struct kap_node *n, struct state *s, struct kap_snap *r, struct kap_error *err)
+static enum kap_status load_node_state(struct kap_node *n, struct state *s, struct kap_snap *r, struct kap_error *err)
 {
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
     const int64_t saved_ns = kap_snap_get_i64(r);
     s->ticks_before = kap_snap_get_u64(r);
-    s->goes_on = kap_stats_go_on(n, kap_node_graph(n), saved_ns);
-    s->kept_placeholder = r->version == PLACEHOLDER_VERSION;
-    s->has_placeholder = s->kept_placeholder ||
-                         !s->goes_on; /* it may have been reported since, unless there are groups */
-    if (s->goes_on) {
+    s->is_resumed = kap_stats_can_resume(n, kap_node_graph(n), saved_ns);
+    s->had_placeholder = r->version == PLACEHOLDER_VERSION;
+    s->has_placeholder = s->had_placeholder ||
+                         !s->is_resumed; /* it may have been reported since, unless there are groups */
+    if (s->is_resumed) {
         s->ticks = s->ticks_before;
         kap_node_set_timer(n, TICK, kap_time_truncate(saved_ns, interval_ns) + interval_ns);
     }
     return kap_snap_end(r, err);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_snapshot(struct kap_node *n, void *state, void *gs, struct kap_group *kg,
+                                     struct kap_str data, struct kap_error *err)
 {
     struct state *s = state;
     struct group *g = gs;
     struct kap_snap r;
     KAP_TRY(kap_snap_reader_since(&r, data, 1, PLACEHOLDER_VERSION, err));
     if (!kg)
-        return load_state(n, s, &r, err);
-    s->has_placeholder = s->kept_placeholder;
+        return load_node_state(n, s, &r, err);
+    s->has_placeholder = s->had_placeholder;
     g->points = kap_snap_get_i64(&r);
-    g->silent = r.version > 1 && kap_snap_get_byte(&r) != 0;
-    if (!s->goes_on && g->silent && s->ticks_before >= REPORTED_TICKS)
+    g->is_silent = r.version > 1 && kap_snap_get_byte(&r) != 0;
+    if (!s->is_resumed && g->is_silent && s->ticks_before >= REPORTED_TICKS)
         kap_node_forget_group(n, kg);
-    else if (!s->goes_on)
-        g->silent = true;
+    else if (!s->is_resumed)
+        g->is_silent = true;
     return kap_snap_end(&r, err);
 }
 
@@ -181,12 +181,12 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
 static bool emits_in_recovery(const struct kap_graph_node *node)
 {
     for (; node->nparents == 1; node = node->parents[0])
-        if (kap_plan(node)->waits || (node->type->run && node->type->run->on_past != KAP_PAST_RUNS))
+        if (kap_plan(node)->emits_async || (node->type->run && node->type->run->on_past != KAP_PAST_RUNS))
             return false;
     return node->type == &kap_node_stream;
 }
 
-bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns)
+bool kap_stats_can_resume(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns)
 {
     const struct config *c = stats->config;
     const int64_t now_ns = kap_node_now(n);
@@ -218,8 +218,8 @@ enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, 
     return KAP_OK;
 }
 
-static enum kap_status expand(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
-                              struct kap_graph_node **ret, struct kap_error *err)
+static enum kap_status expand_stats_call(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
+                                         struct kap_graph_node **ret, struct kap_error *err)
 {
     KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "stats", err));
     if (nargs != 1)
@@ -234,14 +234,14 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static int64_t interval_ns(const struct kap_graph_node *node)
+static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     return ((const struct config *)node->config)->interval_ns;
 }
 
 /* The node learns the groups from the past, so that a deadman reports one that stopped just before. The points of the whole
  * stream are in one group. */
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;
     if (c->source->nparents == 0)
@@ -256,13 +256,13 @@ static const struct kap_node_run run = {
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_stats,
-    .timer = timer,
-    .interval_ns = interval_ns,
-    .reach = reach,
-    .emitted = emitted,
-    .prepare = prepare,
-    .save = save,
-    .load = load,
+    .timer = on_timer,
+    .interval_ns = get_interval_ns,
+    .lookback = get_lookback,
+    .count_emitted = on_source_emitted,
+    .prepare_save = prepare_save,
+    .save = save_state,
+    .load = load_snapshot,
 };
 
 const struct kap_node_type kap_node_stats = {
@@ -275,7 +275,7 @@ const struct kap_node_type kap_node_stats = {
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct config),
     .props = props,
-    .expand = expand,
-    .precheck = precheck,
+    .expand = expand_stats_call,
+    .precheck = precheck_config,
     .run = &run,
 };

@@ -18,6 +18,6 @@ const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node)
 
 /* While `n` is loaded: whether the stats node can report the interval in which the state was saved. It can if it will count all
  * points since then, or if the task was away for a hundredth of an interval at most, as in a reload on a single server. */
-bool kap_stats_go_on(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns);
+bool kap_stats_can_resume(const struct kap_node *n, const struct kap_graph_node *stats, int64_t saved_ns);
 
 #endif

@@ -8,7 +8,7 @@ struct acc {
 };
 
 /* Two passes, the mean as it goes along: the sample's standard deviation without cancellation. */
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;
     double mean = 0, variance = 0, n = 0;
@@ -20,12 +20,12 @@ static void emit(void *acc, const struct kap_reduce_config *c, struct kap_result
         const double v = kap_sample_f(s, i);
         variance += (v - mean) * (v - mean);
     }
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(s->n < 2 ? 0 : sqrt(variance / (n - 1))) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(s->n < 2 ? 0 : sqrt(variance / (n - 1))) });
 }
 
 /* The same over a column, where nothing has to be copied. */
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                          struct kap_results *out)
 {
     double mean = 0, variance = 0, n = 0;
     for (int pass = 0; pass < 2; pass++)
@@ -39,7 +39,8 @@ static void column(void *acc, const struct kap_reduce_config *c, const struct ka
                     variance += (v - mean) * (v - mean);
                 }
             }
-    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(col->ring->n < 2 ? 0 : sqrt(variance / (n - 1))) });
+    kap_results_add(out,
+                    (struct kap_reduce_result){ .v = kap_value_f(col->ring->n < 2 ? 0 : sqrt(variance / (n - 1))) });
 }
 
 static const struct kap_reducer reducer = {
@@ -48,8 +49,8 @@ static const struct kap_reducer reducer = {
     .reset = kap_samples_reset,
     .add = kap_samples_add,
     .to_floats = kap_samples_to_floats,
-    .emit = emit,
-    .column = column,
+    .emit = compute_result,
+    .column = reduce_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
     .done = kap_samples_done,
     .save = kap_samples_save,

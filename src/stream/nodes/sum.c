@@ -6,13 +6,13 @@ struct acc {
     struct kap_sliding sliding;
 };
 
-static void reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
+static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
 {
     ((struct acc *)acc)->v = type == KAP_INT ? kap_value_i(0) : kap_value_f(0);
 }
 
-static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
-                                  const struct kap_point *p)
+static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                        const struct kap_point *p)
 {
     struct acc *a = acc;
     if (v.type == KAP_INT)
@@ -22,34 +22,34 @@ static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, 
     return KAP_REDUCE_PASS;
 }
 
-static void to_floats(void *acc)
+static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
     a->v = kap_as_float(a->v);
 }
 
-static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
-    kap_results_add(out, (struct kap_reduced){ .v = ((struct acc *)acc)->v });
+    kap_results_add(out, (struct kap_reduce_result){ .v = ((struct acc *)acc)->v });
 }
 
-static void column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
-                   struct kap_results *out)
+static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
+                          struct kap_results *out)
 {
-    kap_results_add(out, (struct kap_reduced){ .v = kap_sliding_sum(&((struct acc *)acc)->sliding, col) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_sliding_sum(&((struct acc *)acc)->sliding, col) });
 }
 
-static void done(void *acc)
+static void free_acc_memory(void *acc)
 {
     kap_sliding_done(&((struct acc *)acc)->sliding);
 }
 
-static void save(const void *acc, struct kap_snap *w)
+static void save_acc(const void *acc, struct kap_snap *w)
 {
     kap_snap_value(w, &((const struct acc *)acc)->v);
 }
 
-static void load(void *acc, struct kap_snap *r)
+static void load_acc(void *acc, struct kap_snap *r)
 {
     ((struct acc *)acc)->v = kap_snap_get_value(r);
 }
@@ -57,17 +57,17 @@ static void load(void *acc, struct kap_snap *r)
 static const struct kap_reducer reducer = {
     .name = "sum",
     .accepts = KAP_ACCEPT_NUMBERS,
-    .empty_ok = true,
+    .has_empty_result = true,
     .has_typed_zero = true,
-    .reset = reset,
-    .add = add,
-    .to_floats = to_floats,
-    .emit = emit,
-    .column = column,
+    .reset = reset_acc,
+    .add = add_value,
+    .to_floats = convert_to_floats,
+    .emit = compute_result,
+    .column = reduce_column,
     .column_accepts = KAP_ACCEPT_NUMBERS,
-    .done = done,
-    .save = save,
-    .load = load,
+    .done = free_acc_memory,
+    .save = save_acc,
+    .load = load_acc,
 };
 
 KAP_REDUCE_NODE(sum, "sum", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,

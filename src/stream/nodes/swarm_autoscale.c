@@ -1,20 +1,21 @@
 #include "stream/nodes/autoscale.h"
 #include "stream/nodes/nodes.h"
 
-static void init(void *config)
+static void init_config(void *config)
 {
-    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .what = { .service = "swarm" }, .min = 1 };
+    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .target = { .service = "swarm" },
+                                                                            .min = 1 };
 }
 
-static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     return kap_autoscale_check(node->config, "ServiceName", "ServiceNameTag", err);
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.cluster, "cluster", NULL,
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.cluster, "cluster", NULL,
                 "The id of a [[swarm]] section of the configuration."),
-    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.name, "serviceName", NULL, "The name of the service."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, target.name, "serviceName", NULL, "The name of the service."),
     KAP_PROP_AT(STRING, struct kap_autoscale_config, name_tag, "serviceNameTag", NULL,
                 "A tag of the points that contains the name, instead of serviceName."),
     KAP_PROP_AT(STRING, struct kap_autoscale_config, to_name_tag, "outputServiceNameTag", NULL,
@@ -32,8 +33,8 @@ const struct kap_node_type kap_node_swarm_autoscale = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,
     .config_size = sizeof(struct kap_autoscale_config),
-    .init = init,
+    .init = init_config,
     .props = props,
-    .check = check,
+    .check = check_config,
     .run = &kap_autoscale_run,
 };

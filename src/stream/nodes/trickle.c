@@ -6,53 +6,53 @@
 
 struct state {
     const struct kap_sym *name;
-    bool sorts;              /* rows of a query, which may begin with the newest; points of a window keep their order */
-    struct kap_batch coming; /* then */
+    bool sorts_points; /* rows of a query, which may begin with the newest; points of a window keep their order */
+    struct kap_batch buffered; /* then */
 };
 
 static enum kap_status open_trickle(struct kap_node *n, void *state, struct kap_error *err)
 {
-    ((struct state *)state)->sorts = kap_node_graph(n)->graph->type == KAP_TASK_BATCH;
+    ((struct state *)state)->sorts_points = kap_node_graph(n)->graph->type == KAP_TASK_BATCH;
     return KAP_OK;
 }
 
 static void close_trickle(struct kap_node *n, void *state)
 {
-    kap_batch_clear(kap_node_groups(n), &((struct state *)state)->coming);
+    kap_batch_clear(kap_node_groups(n), &((struct state *)state)->buffered);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     ((struct state *)state)->name = b->name;
 }
 
-static void emit(struct kap_node *n, const struct state *s, const struct kap_point *p)
+static void emit_stream_point(struct kap_node *n, const struct state *s, const struct kap_point *p)
 {
     struct kap_point q = *p;
     q.name = s->name;
     kap_emit_point(n, &q);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
-    if (s->sorts)
-        kap_batch_add(&s->coming, p);
+    if (s->sorts_points)
+        kap_batch_add(&s->buffered, p);
     else
-        emit(n, s, p);
+        emit_stream_point(n, s, p);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
-    kap_batch_sort(&s->coming);
-    for (size_t i = 0; i < s->coming.n; i++)
-        emit(n, s, s->coming.points[i]);
-    kap_batch_clear(kap_node_groups(n), &s->coming);
+    kap_batch_sort(&s->buffered);
+    for (size_t i = 0; i < s->buffered.n; i++)
+        emit_stream_point(n, s, s->buffered.points[i]);
+    kap_batch_clear(kap_node_groups(n), &s->buffered);
 }
 
 /* It was reported for batches, whose points are older. */
-static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct kap_progress out = *p;
     const int64_t span_ns = kap_plan(kap_node_graph(n))->span_ns;
@@ -60,21 +60,21 @@ static void progress(struct kap_node *n, void *state, void *gs, const struct kap
         kap_emit_progress(n, &out);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
 
 static const struct kap_node_run run = {
-    .holds = "the batch is not complete",
+    .wait_reason = "the batch is not complete",
     .state_size = sizeof(struct state),
     .open = open_trickle,
     .close = close_trickle,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .progress = progress,
-    .needs = needs,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .progress = on_progress,
+    .needed_columns = add_needed_columns,
 };
 
 const struct kap_node_type kap_node_trickle = {

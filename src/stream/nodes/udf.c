@@ -13,15 +13,17 @@
 #include <stdatomic.h>
 
 /* What may wait for one use of a UDF; more is left out. */
-#define QUEUE_BYTES ((size_t)16 << 20)
+#define QUEUE_MAX_BYTES ((size_t)16 << 20)
 /* What comes out is worked off in parts: other tasks run on the same worker. */
 enum { FRAMES_AT_ONCE = 512 };
 enum { MARK_FRAMES = 32 }; /* With the usual timeout a function that emits nothing may need 0.3 s for a point. */
-enum { UNAGREED_BYTES = 4 << 20 }; /* While so many outputs wait for the other replicas, the UDF is not read from. */
+enum {
+    UNAGREED_MAX_BYTES = 4 << 20
+}; /* While so many outputs wait for the other replicas, the UDF is not read from. */
 enum { SNAPSHOT_WITHOUT_REPLICAS = 1, SNAPSHOT_VERSION = 2 };
 /* The stop of a task waits so long for the UDF to process its input. Changes of other tasks wait for the stop. */
-#define STOP_NS (15 * KAP_S)
-enum { SNAPSHOTS_TRIED = 2 }; /* of a function that ends without an error when it is asked for one */
+#define STOP_WAIT_NS (15 * KAP_S)
+enum { SNAPSHOT_FAILURES_MAX = 2 }; /* of a function that ends without an error when it is asked for one */
 
 enum { POINTS_DROPPED };
 static const char *const counters[] = { "points_dropped", NULL };
@@ -30,13 +32,13 @@ struct function {
     const struct kap_udf_program *program;
     struct kap_udf_host *host;
     kap_mutex lock;
-    struct kap_udf_session *asked;     /* the answer is still to be read */
-    char *file;                        /* where its answer is kept; NULL: nowhere */
-    struct type *_Atomic known;        /* NULL: it has not answered */
-    struct type *_Atomic recalled;     /* what it was, while it does not answer */
-    struct type *unusable;             /* refuses to be called, with `why` */
-    _Atomic unsigned failed_snapshots; /* in a row; SNAPSHOTS_TRIED: it is not asked for them any more */
-    struct kap_error why;
+    struct kap_udf_session *info_session; /* the answer is still to be read */
+    char *file;                           /* where its answer is kept; NULL: nowhere */
+    struct type *_Atomic confirmed_type;  /* NULL: it has not answered */
+    struct type *_Atomic stored_type;     /* what it was, while it does not answer */
+    struct type *unusable_type;           /* refuses to be called, with `why` */
+    _Atomic unsigned failed_snapshots;    /* in a row; SNAPSHOT_FAILURES_MAX: it is not asked for them any more */
+    struct kap_error error;
     struct kap_arena *arena;
 };
 
@@ -53,7 +55,7 @@ struct kap_udf_functions {
 /* ---- one use of it ---- */
 
 /* Data goes to the UDF in FLOWING only; else it is held until the UDF has answered. */
-enum phase { STARTING, RESTORING, FLOWING, SNAPSHOTTING, SNAPSHOT_THERE, OVER };
+enum phase { STARTING, RESTORING, FLOWING, SNAPSHOTTING, SNAPSHOT_READY, ENDED };
 
 struct state {
     struct kap_udf_session *session;
@@ -61,36 +63,36 @@ struct state {
     enum phase phase;
     struct kap_buf snapshot; /* of the UDF: to be restored, or to be saved */
     struct kap_buf frame;    /* being written */
-    struct kap_buf held;
-    struct kap_buf in; /* what came; the first `done` bytes are worked off */
-    size_t done;
-    struct kap_buf batch; /* the points of a batch that has no end yet */
-    uint32_t in_batch;    /* how many they are */
-    bool batch_open, batch_by_name;
-    bool dropping;         /* the arriving batch is left out */
-    int64_t asked, answer; /* numbers of keepalives that show when all input is processed */
+    struct kap_buf buffered_input;
+    struct kap_buf received; /* what came; the first `processed_bytes` bytes are worked off */
+    size_t processed_bytes;
+    struct kap_buf batch;  /* the points of a batch that has no end yet */
+    uint32_t batch_points; /* how many they are */
+    bool is_batch_open, batch_by_name;
+    bool is_dropping_batch;                     /* the arriving batch is left out */
+    int64_t keepalive_sent, keepalive_returned; /* numbers of keepalives that show when all input is processed */
     int64_t charged;
     struct kap_arena *arena; /* of one message */
-    bool emitted;
-    size_t unmarked; /* frames since the latest KAP_UDF_MARK */
+    bool has_output;
+    size_t frames_since_mark; /* frames since the latest KAP_UDF_PROGRESS_TIME */
     struct kap_agreed *agreed;
-    bool only_drains;    /* SNAPSHOTTING ends with the keepalive, as the function has no snapshots */
-    int64_t gives_up_ns; /* see STOP_NS; 0: the task is not being stopped */
+    bool is_only_draining;    /* SNAPSHOTTING ends with the keepalive, as the function has no snapshots */
+    int64_t stop_deadline_ns; /* see STOP_WAIT_NS; 0: the task is not being stopped */
 };
 
-static struct function *function_of(const struct kap_node *n)
+static struct function *get_function(const struct kap_node *n)
 {
     return ((const struct type *)(const void *)kap_node_graph(n)->type)->function;
 }
 
-static void charge(struct kap_node *n, struct state *s)
+static void update_charge(struct kap_node *n, struct state *s)
 {
-    const int64_t held = (int64_t)(kap_udf_session_waiting(s->session) + s->held.cap + s->in.cap + s->batch.cap +
-                                   s->snapshot.cap + kap_agreed_count_bytes(s->agreed));
-    if (held == s->charged)
+    const int64_t bytes = (int64_t)(kap_udf_session_queued_bytes(s->session) + s->buffered_input.cap + s->received.cap +
+                                    s->batch.cap + s->snapshot.cap + kap_agreed_count_bytes(s->agreed));
+    if (bytes == s->charged)
         return;
-    kap_node_charge(n, held - s->charged);
-    s->charged = held;
+    kap_node_charge(n, bytes - s->charged);
+    s->charged = bytes;
 }
 
 static void wake_node(void *ctx)
@@ -98,7 +100,7 @@ static void wake_node(void *ctx)
     kap_node_wake(ctx);
 }
 
-static void ask(struct state *s, enum kap_udf_kind kind)
+static void send_request(struct state *s, enum kap_udf_kind kind)
 {
     kap_udf_session_send(s->session, kap_buf_str(&s->frame), kind);
     kap_buf_reset(&s->frame);
@@ -119,13 +121,13 @@ static void init_udf(struct kap_node *n, struct state *s)
         options[count++] = (struct kap_udf_option){ kap_str(c->prop->name), values, c->nargs };
     }
     kap_udf_write_init(&s->frame, options, count, kap_node_task(n), kap_str(kap_node_name(n)));
-    ask(s, KAP_UDF_INIT);
+    send_request(s, KAP_UDF_INIT);
     kap_arena_reset(s->arena);
 }
 
-static void start(struct kap_node *n, struct state *s)
+static void start_session(struct kap_node *n, struct state *s)
 {
-    const struct function *f = function_of(n);
+    const struct function *f = get_function(n);
     const struct kap_udf_session_options options = { .program = f->program,
                                                      .task = kap_node_task(n),
                                                      .node = kap_str(kap_node_name(n)),
@@ -134,8 +136,8 @@ static void start(struct kap_node *n, struct state *s)
                                                      .ctx = n };
     s->session = kap_udf_session_new(f->host, &options);
     s->nsessions++;
-    if (s->asked)
-        kap_udf_session_keepalives(s->session);
+    if (s->keepalive_sent)
+        kap_udf_session_pass_keepalives(s->session);
     s->phase = STARTING;
     init_udf(n, s);
 }
@@ -147,7 +149,7 @@ static enum kap_status open_udf(struct kap_node *n, void *state, struct kap_erro
     struct state *s = state;
     s->arena = kap_arena_new_small();
     s->agreed = kap_agreed_new(n, emit_agreed);
-    start(n, s);
+    start_session(n, s);
     return KAP_OK;
 }
 
@@ -158,27 +160,27 @@ static void close_udf(struct kap_node *n, void *state)
     kap_buf_done(&s->snapshot);
     kap_agreed_free(s->agreed);
     kap_buf_done(&s->frame);
-    kap_buf_done(&s->held);
-    kap_buf_done(&s->in);
+    kap_buf_done(&s->buffered_input);
+    kap_buf_done(&s->received);
     kap_buf_done(&s->batch);
     kap_arena_free(s->arena);
 }
 
-static void flow(struct state *s)
+static void resume_input(struct state *s)
 {
     s->phase = FLOWING;
     kap_buf_done(&s->snapshot);
-    if (s->held.n)
-        kap_udf_session_send(s->session, kap_buf_str(&s->held), KAP_UDF_NONE);
-    kap_buf_done(&s->held);
+    if (s->buffered_input.n)
+        kap_udf_session_send(s->session, kap_buf_str(&s->buffered_input), KAP_UDF_NONE);
+    kap_buf_done(&s->buffered_input);
 }
 
 /* ---- what comes out of it ---- */
 
-static void over(struct kap_node *n, struct state *s, const char *why, struct kap_str more)
+static void fail_task(struct kap_node *n, struct state *s, const char *why, struct kap_str detail)
 {
-    s->phase = OVER;
-    kap_node_fail(n, "%s%.*s", why, KAP_STR_ARG(more));
+    s->phase = ENDED;
+    kap_node_fail(n, "%s%.*s", why, KAP_STR_ARG(detail));
 }
 
 static void emit_point(struct kap_node *n, const struct kap_udf_message *m)
@@ -200,7 +202,7 @@ struct batch { /* what has come before the end of a batch */
 static void emit_batch_points(struct kap_node *n, struct state *s, struct kap_str left, const struct kap_batch_begin *b)
 {
     size_t bytes = 0;
-    while (left.n && kap_udf_frame(left, &bytes, NULL) == KAP_OK && bytes) {
+    while (left.n && kap_udf_find_frame(left, &bytes, NULL) == KAP_OK && bytes) {
         struct kap_udf_message m;
         kap_arena_reset(s->arena);
         if (kap_udf_read(kap_strn(left.p, bytes), s->arena, &m, NULL) == KAP_OK && m.kind == KAP_UDF_POINT) {
@@ -242,10 +244,10 @@ static void emit_batch(struct kap_node *n, struct state *s, const struct batch *
 static void emit_output(struct kap_node *n, struct state *s, const struct batch *batch,
                         const struct kap_udf_message *last)
 {
-    const bool batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
-    if (batches && last->kind == KAP_UDF_END)
+    const bool emits_batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
+    if (emits_batches && last->kind == KAP_UDF_END)
         emit_batch(n, s, batch, last);
-    else if (!batches && last->kind == KAP_UDF_POINT)
+    else if (!emits_batches && last->kind == KAP_UDF_POINT)
         emit_point(n, last);
 }
 
@@ -259,7 +261,7 @@ static void emit_agreed(struct kap_node *n, void *state, struct kap_str output)
     batch.points = (uint32_t)kap_get_count(&r, "points");
     batch.frames = kap_get_bytes(&r, "batch");
     kap_arena_reset(s->arena);
-    if (kap_udf_frame(r.in, &bytes, NULL) == KAP_OK && bytes &&
+    if (kap_udf_find_frame(r.in, &bytes, NULL) == KAP_OK && bytes &&
         kap_udf_read(kap_strn(r.in.p, bytes), s->arena, &last, NULL) == KAP_OK)
         emit_output(n, s, &batch, &last);
     else
@@ -271,19 +273,19 @@ static uint64_t hash_group(const struct kap_udf_message *m)
 {
     uint64_t hash = 0;
     for (size_t i = 0; i < m->ntags; i++) {
-        bool groups = m->kind == KAP_UDF_END;
-        for (uint32_t k = 0; !groups && k < m->dims.n; k++)
-            groups = m->dims.names[k] == m->tags[i].key;
-        if (groups)
+        bool is_dimension = m->kind == KAP_UDF_END;
+        for (uint32_t k = 0; !is_dimension && k < m->dims.n; k++)
+            is_dimension = m->dims.names[k] == m->tags[i].key;
+        if (is_dimension)
             hash += kap_str_hash(m->tags[i].val) * (kap_str_hash(kap_sym_str(m->tags[i].key)) | 1);
     }
     return hash;
 }
 
 /* For a point of a stream, or the end of a batch. */
-static void take_output(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *last)
+static void submit_output(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *last)
 {
-    const struct batch batch = { kap_buf_str(&s->batch), s->in_batch, s->batch_by_name };
+    const struct batch batch = { kap_buf_str(&s->batch), s->batch_points, s->batch_by_name };
     if (kap_agreed_pass_output(s->agreed)) {
         emit_output(n, s, &batch, last);
     } else {
@@ -295,198 +297,198 @@ static void take_output(struct kap_node *n, struct state *s, struct kap_str fram
         kap_agreed_add_output(s->agreed, hash_group(last), kap_buf_str(&output));
     }
     kap_buf_reset(&s->batch);
-    s->batch_open = false;
-    s->in_batch = 0;
+    s->is_batch_open = false;
+    s->batch_points = 0;
 }
 
-static void take_data(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
+static void handle_data(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
 {
-    const bool batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
-    s->emitted = true;
-    if (!batches && m->kind == KAP_UDF_POINT) {
-        take_output(n, s, frame, m);
-    } else if (!batches) {
-        over(n, s, "it provides a stream and has sent a batch", KAP_STR(""));
+    const bool emits_batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
+    s->has_output = true;
+    if (!emits_batches && m->kind == KAP_UDF_POINT) {
+        submit_output(n, s, frame, m);
+    } else if (!emits_batches) {
+        fail_task(n, s, "it provides a stream and has sent a batch", KAP_STR(""));
     } else if (m->kind == KAP_UDF_BEGIN) {
-        s->batch_open = true;
+        s->is_batch_open = true;
         s->batch_by_name = m->dims.by_name;
-        s->in_batch = 0;
+        s->batch_points = 0;
         kap_buf_reset(&s->batch);
-    } else if (!s->batch_open) {
-        over(n, s, "it provides batches and has sent a point without one", KAP_STR(""));
+    } else if (!s->is_batch_open) {
+        fail_task(n, s, "it provides batches and has sent a point without one", KAP_STR(""));
     } else if (m->kind == KAP_UDF_POINT) {
         kap_buf_add(&s->batch, frame);
-        s->in_batch++;
+        s->batch_points++;
     } else {
-        take_output(n, s, frame, m);
+        submit_output(n, s, frame, m);
     }
 }
 
-static void initialized(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
+static void handle_init_response(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
 {
     if (!m->success) {
-        over(n, s, "it cannot start with these options: ", m->text);
+        fail_task(n, s, "it cannot start with these options: ", m->text);
     } else if (s->snapshot.n) {
         kap_udf_write_restore(&s->frame, kap_buf_str(&s->snapshot));
         s->phase = RESTORING;
-        ask(s, KAP_UDF_RESTORE);
+        send_request(s, KAP_UDF_RESTORE);
     } else {
-        flow(s);
+        resume_input(s);
     }
 }
 
-static void start_anew(struct kap_node *n, struct state *s)
+static void restart_session(struct kap_node *n, struct state *s)
 {
     kap_buf_done(&s->snapshot);
-    s->done = s->in.n; /* the rest of what the old one has said */
+    s->processed_bytes = s->received.n; /* the rest of what the old one has said */
     kap_udf_session_free(s->session);
-    start(n, s);
+    start_session(n, s);
 }
 
 /* Many functions know no snapshots, and end when they are asked for one. */
-static void has_no_snapshots(struct kap_node *n, struct state *s, struct kap_str why)
+static void disable_snapshots(struct kap_node *n, struct state *s, struct kap_str why)
 {
-    atomic_store(&function_of(n)->failed_snapshots, SNAPSHOTS_TRIED);
+    atomic_store(&get_function(n)->failed_snapshots, SNAPSHOT_FAILURES_MAX);
     kap_node_error(n, NULL, "it returns no snapshot of its state and continues without one: %.*s", KAP_STR_ARG(why));
-    start_anew(n, s);
+    restart_session(n, s);
 }
 
 /* One that does not take its own state back begins anew without it. */
-static void restored(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
+static void handle_restore_response(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
 {
     if (m->success) {
-        flow(s);
+        resume_input(s);
         return;
     }
     kap_node_error(n, NULL, "it does not take its state back and starts empty: %.*s", KAP_STR_ARG(m->text));
-    start_anew(n, s);
+    restart_session(n, s);
 }
 
 /* A failure belongs to the request for a snapshot only if the UDF has processed all input before that request. */
-static bool works_on_snapshot(const struct state *s)
+static bool is_taking_snapshot(const struct state *s)
 {
-    return s->phase == SNAPSHOTTING && s->answer == s->asked;
+    return s->phase == SNAPSHOTTING && s->keepalive_returned == s->keepalive_sent;
 }
 
-static void take_message(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
+static void handle_message(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
 {
     switch (m->kind) {
     case KAP_UDF_INIT:
         if (s->phase == STARTING)
-            initialized(n, s, m);
+            handle_init_response(n, s, m);
         break;
     case KAP_UDF_RESTORE:
         if (s->phase == RESTORING)
-            restored(n, s, m);
+            handle_restore_response(n, s, m);
         break;
     case KAP_UDF_SNAPSHOT:
         if (s->phase != SNAPSHOTTING)
             break;
         kap_buf_add(&s->snapshot, m->text);
-        s->phase = SNAPSHOT_THERE;
-        atomic_store(&function_of(n)->failed_snapshots, 0);
+        s->phase = SNAPSHOT_READY;
+        atomic_store(&get_function(n)->failed_snapshots, 0);
         break;
     case KAP_UDF_KEEPALIVE:
-        if (m->time == s->asked) /* the session sends keepalives of its own as well */
-            s->answer = m->time;
-        if (s->only_drains && works_on_snapshot(s))
-            s->phase = SNAPSHOT_THERE;
+        if (m->time == s->keepalive_sent) /* the session sends keepalives of its own as well */
+            s->keepalive_returned = m->time;
+        if (s->is_only_draining && is_taking_snapshot(s))
+            s->phase = SNAPSHOT_READY;
         break;
     case KAP_UDF_ERROR:
-        if (works_on_snapshot(s))
-            has_no_snapshots(n, s, m->text);
+        if (is_taking_snapshot(s))
+            disable_snapshots(n, s, m->text);
         else
-            over(n, s, "", m->text);
+            fail_task(n, s, "", m->text);
         break;
     case KAP_UDF_BEGIN:
     case KAP_UDF_POINT:
-    case KAP_UDF_END: take_data(n, s, frame, m); break;
+    case KAP_UDF_END: handle_data(n, s, frame, m); break;
     case KAP_UDF_INFO:
     case KAP_UDF_NONE: break;
     }
 }
 
 /* Works off what has come, up to a snapshot: what is behind that is no part of it. False: there is more. */
-static bool work_off(struct kap_node *n, struct state *s, size_t most)
+static bool process_received(struct kap_node *n, struct state *s, size_t max_frames)
 {
     struct kap_error err;
-    while (s->done < s->in.n && s->phase != SNAPSHOT_THERE && s->phase != OVER) {
-        if (most-- == 0)
+    while (s->processed_bytes < s->received.n && s->phase != SNAPSHOT_READY && s->phase != ENDED) {
+        if (max_frames-- == 0)
             return false;
         size_t bytes = 0;
         struct kap_udf_message m;
-        struct kap_str frame = kap_strn(s->in.p + s->done, s->in.n - s->done);
+        struct kap_str frame = kap_strn(s->received.p + s->processed_bytes, s->received.n - s->processed_bytes);
         kap_arena_reset(s->arena);
-        enum kap_status st = kap_udf_frame(frame, &bytes, &err);
+        enum kap_status st = kap_udf_find_frame(frame, &bytes, &err);
         frame.n = bytes;
         if (st == KAP_OK)
             st = kap_udf_read(frame, s->arena, &m, &err);
-        s->done += bytes;
+        s->processed_bytes += bytes;
         if (st == KAP_OK)
-            take_message(n, s, frame, &m);
+            handle_message(n, s, frame, &m);
         else
-            over(n, s, err.msg, KAP_STR(""));
+            fail_task(n, s, err.msg, KAP_STR(""));
     }
-    if (s->done == s->in.n) {
-        kap_buf_reset(&s->in);
-        s->done = 0;
+    if (s->processed_bytes == s->received.n) {
+        kap_buf_reset(&s->received);
+        s->processed_bytes = 0;
     }
     return true;
 }
 
 /* Takes what has come and works off up to `most` of it. False: there is more. */
-static bool listen(struct kap_node *n, struct state *s, size_t most)
+static bool poll_session(struct kap_node *n, struct state *s, size_t max_frames)
 {
     struct kap_error err;
-    if (s->phase == OVER || s->phase == SNAPSHOT_THERE)
+    if (s->phase == ENDED || s->phase == SNAPSHOT_READY)
         return true;
-    if (!work_off(n, s, most)) /* what is here already comes first, and keeps the UDF waiting */
+    if (!process_received(n, s, max_frames)) /* what is here already comes first, and keeps the UDF waiting */
         return false;
-    if (s->phase == SNAPSHOT_THERE || s->phase == OVER)
+    if (s->phase == SNAPSHOT_READY || s->phase == ENDED)
         return true;
     const unsigned session = s->nsessions;
-    const enum kap_status st = kap_udf_session_take(s->session, &s->in, &err);
-    if (!work_off(n, s, most))
+    const enum kap_status st = kap_udf_session_receive(s->session, &s->received, &err);
+    if (!process_received(n, s, max_frames))
         return false;
-    if (s->nsessions != session || s->phase == OVER || st == KAP_OK) /* the status is of the session before */
+    if (s->nsessions != session || s->phase == ENDED || st == KAP_OK) /* the status is of the session before */
         return true;
-    if (works_on_snapshot(s))
-        atomic_fetch_add(&function_of(n)->failed_snapshots, 1);
-    s->phase = OVER;
+    if (is_taking_snapshot(s))
+        atomic_fetch_add(&get_function(n)->failed_snapshots, 1);
+    s->phase = ENDED;
     if (st != KAP_ENOTFOUND)
         kap_node_fail(n, "%s", err.msg);
     return true;
 }
 
-static bool wake(struct kap_node *n, void *state)
+static bool on_wake(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    s->emitted = false;
-    const bool is_full = kap_agreed_count_bytes(s->agreed) >= UNAGREED_BYTES;
-    const bool has_more = !is_full && !listen(n, s, FRAMES_AT_ONCE);
-    s->emitted |= kap_agreed_emit_outputs(s->agreed);
-    if (has_more || (is_full && kap_agreed_count_bytes(s->agreed) < UNAGREED_BYTES))
+    s->has_output = false;
+    const bool is_full = kap_agreed_count_bytes(s->agreed) >= UNAGREED_MAX_BYTES;
+    const bool has_more = !is_full && !poll_session(n, s, FRAMES_AT_ONCE);
+    s->has_output |= kap_agreed_emit_outputs(s->agreed);
+    if (has_more || (is_full && kap_agreed_count_bytes(s->agreed) < UNAGREED_MAX_BYTES))
         kap_node_wake(n);
-    charge(n, s);
-    return s->emitted;
+    update_charge(n, s);
+    return s->has_output;
 }
 
 /* No other task needs the thread. A snapshot may take the function's whole timeout. */
 static void await_output(struct kap_node *n, struct state *s)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    const bool is_limited = n->instance->is_live && !works_on_snapshot(s);
-    if (!s->gives_up_ns)
-        s->gives_up_ns = now_ns + STOP_NS;
-    if (is_limited && now_ns >= s->gives_up_ns) {
+    const bool is_limited = n->instance->is_live && !is_taking_snapshot(s);
+    if (!s->stop_deadline_ns)
+        s->stop_deadline_ns = now_ns + STOP_WAIT_NS;
+    if (is_limited && now_ns >= s->stop_deadline_ns) {
         kap_node_error(n, NULL, "the task stops, and the UDF has not processed its input in time");
-        over(n, s, "it has not processed its input in time", KAP_STR(""));
+        fail_task(n, s, "it has not processed its input in time", KAP_STR(""));
         return;
     }
-    if (s->done == s->in.n)
-        kap_udf_session_wait(s->session, is_limited ? s->gives_up_ns - now_ns : INT64_MAX);
-    (void)listen(n, s, SIZE_MAX);
-    kap_agreed_settle_outputs(s->agreed);
+    if (s->processed_bytes == s->received.n)
+        kap_udf_session_wait(s->session, is_limited ? s->stop_deadline_ns - now_ns : INT64_MAX);
+    (void)poll_session(n, s, SIZE_MAX);
+    kap_agreed_drain_outputs(s->agreed);
 }
 
 /* ---- what goes into it ---- */
@@ -494,50 +496,50 @@ static void await_output(struct kap_node *n, struct state *s)
 /* The answer to it shows that the UDF has processed all earlier input. */
 static void write_keepalive(struct state *s)
 {
-    if (s->asked == 0)
-        kap_udf_session_keepalives(s->session);
-    kap_udf_write_keepalive(&s->frame, ++s->asked);
+    if (s->keepalive_sent == 0)
+        kap_udf_session_pass_keepalives(s->session);
+    kap_udf_write_keepalive(&s->frame, ++s->keepalive_sent);
 }
 
 /* No other task needs the thread: waits until the UDF has processed everything that was sent, so that its output
  * comes before the next message, each time. */
-static void settle(struct kap_node *n, struct state *s)
+static void await_processed_input(struct kap_node *n, struct state *s)
 {
     write_keepalive(s);
     if (s->phase == FLOWING)
-        ask(s, KAP_UDF_NONE);
+        send_request(s, KAP_UDF_NONE);
     else
-        kap_buf_add(&s->held, kap_buf_str(&s->frame));
+        kap_buf_add(&s->buffered_input, kap_buf_str(&s->frame));
     kap_buf_reset(&s->frame);
-    while (s->phase != OVER && s->answer != s->asked)
+    while (s->phase != ENDED && s->keepalive_returned != s->keepalive_sent)
         await_output(n, s);
 }
 
-static void send_frame(struct kap_node *n, struct state *s, bool complete)
+static void send_frame(struct kap_node *n, struct state *s, bool is_complete)
 {
-    if (complete) /* The beginning of a batch has no time. */
+    if (is_complete) /* The beginning of a batch has no time. */
         kap_agreed_note_input(s->agreed, kap_buf_str(&s->frame));
-    if (++s->unmarked >= MARK_FRAMES && complete && !kap_node_alone(n)) {
-        kap_udf_write_keepalive(&s->frame, KAP_UDF_MARK);
-        s->unmarked = 0;
+    if (++s->frames_since_mark >= MARK_FRAMES && is_complete && !kap_node_may_block(n)) {
+        kap_udf_write_keepalive(&s->frame, KAP_UDF_PROGRESS_TIME);
+        s->frames_since_mark = 0;
     }
     if (s->phase == FLOWING)
         kap_udf_session_send(s->session, kap_buf_str(&s->frame), KAP_UDF_NONE);
-    else if (s->phase != OVER)
-        kap_buf_add(&s->held, kap_buf_str(&s->frame));
+    else if (s->phase != ENDED)
+        kap_buf_add(&s->buffered_input, kap_buf_str(&s->frame));
     kap_buf_reset(&s->frame);
-    if (complete && kap_node_alone(n))
-        settle(n, s);
-    charge(n, s);
+    if (is_complete && kap_node_may_block(n))
+        await_processed_input(n, s);
+    update_charge(n, s);
 }
 
 /* Points and whole batches are left out when too much waits: other tasks must not wait for a slow UDF. */
-static bool has_room(struct kap_node *n, struct state *s, const struct kap_group *g)
+static bool check_queue_capacity(struct kap_node *n, struct state *s, const struct kap_group *g)
 {
-    if (kap_udf_session_waiting(s->session) + s->held.n < QUEUE_BYTES)
+    if (kap_udf_session_queued_bytes(s->session) + s->buffered_input.n < QUEUE_MAX_BYTES)
         return true;
     kap_node_error(n, g, "the UDF is slower than its input: %zu MiB wait for it, what comes now is left out",
-                   QUEUE_BYTES >> 20);
+                   QUEUE_MAX_BYTES >> 20);
     kap_agreed_note_loss(s->agreed);
     kap_problem_raise(KAP_PROBLEM_QUEUE_OVERFLOWS, kap_node_task(n),
                       "task %.*s drops points: the UDF of %s is slower than its input", KAP_STR_ARG(kap_node_task(n)),
@@ -545,11 +547,11 @@ static bool has_room(struct kap_node *n, struct state *s, const struct kap_group
     return false;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct kap_error err;
-    if (!has_room(n, s, p->group)) {
+    if (!check_queue_capacity(n, s, p->group)) {
         kap_node_count(n, POINTS_DROPPED, 1);
         return;
     }
@@ -560,27 +562,27 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         kap_node_error(n, p->group, "a point cannot be sent: %s", err.msg);
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
     struct kap_error err;
-    s->dropping = !has_room(n, s, b->group);
-    if (s->dropping)
+    s->is_dropping_batch = !check_queue_capacity(n, s, b->group);
+    if (s->is_dropping_batch)
         return;
     kap_arena_reset(s->arena);
     if (kap_udf_write_begin(&s->frame, b, s->arena, &err) == KAP_OK) {
         send_frame(n, s, false);
         return;
     }
-    s->dropping = true;
+    s->is_dropping_batch = true;
     kap_node_error(n, b->group, "a batch cannot be sent: %s", err.msg);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
     struct kap_error err;
-    if (s->dropping) {
+    if (s->is_dropping_batch) {
         kap_node_count(n, POINTS_DROPPED, 1);
         return;
     }
@@ -591,10 +593,10 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
         kap_node_error(n, p->group, "a point of a batch cannot be sent: %s", err.msg);
 }
 
-static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
-    if (s->dropping)
+    if (s->is_dropping_batch)
         return;
     kap_arena_reset(s->arena);
     if (kap_udf_write_end(&s->frame, b, s->arena, NULL) == KAP_OK) /* as its beginning was */
@@ -602,11 +604,11 @@ static void end(struct kap_node *n, void *state, void *gs, const struct kap_batc
 }
 
 /* What comes out is a stream of its own, later than what went in: these end here, as in the reference. */
-static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
 }
 
-static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
+static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     return true;
 }
@@ -614,27 +616,27 @@ static bool delete_group(struct kap_node *n, void *state, void *gs, struct kap_g
 /* False: there is no function that could have results. */
 static bool wait_for_start(struct kap_node *n, struct state *s)
 {
-    while ((s->phase == STARTING || s->phase == RESTORING) && !kap_udf_session_unreachable(s->session))
+    while ((s->phase == STARTING || s->phase == RESTORING) && !kap_udf_session_is_unreachable(s->session))
         await_output(n, s);
     return s->phase == FLOWING;
 }
 
 static void wait_for_results(struct kap_node *n, void *state)
 {
-    if (((struct state *)state)->phase == SNAPSHOT_THERE)
-        flow(state);
+    if (((struct state *)state)->phase == SNAPSHOT_READY)
+        resume_input(state);
     if (wait_for_start(n, state))
-        settle(n, state);
+        await_processed_input(n, state);
 }
 
 /* The UDF may process what it has, and what comes of it is waited for. */
-static void finish(struct kap_node *n, void *state, int in)
+static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
     if (!wait_for_start(n, s))
         return;
     kap_udf_session_finish(s->session);
-    while (s->phase != OVER)
+    while (s->phase != ENDED)
         await_output(n, s);
 }
 
@@ -642,95 +644,95 @@ static void finish(struct kap_node *n, void *state, int in)
 
 /* The state of the UDF is the one after everything that was sent to it. Input that arrives meanwhile is held, and
  * saved with it. A UDF that has not started yet has the state that it is to get. */
-static bool prepare(struct kap_node *n, void *state)
+static bool prepare_save(struct kap_node *n, void *state)
 {
     struct state *s = state;
-    const bool has_snapshots = atomic_load(&function_of(n)->failed_snapshots) < SNAPSHOTS_TRIED;
+    const bool has_snapshots = atomic_load(&get_function(n)->failed_snapshots) < SNAPSHOT_FAILURES_MAX;
     if (s->phase == FLOWING && (has_snapshots || kap_node_has_replicas(n))) {
         write_keepalive(s);
         if (has_snapshots)
             kap_udf_write_snapshot(&s->frame);
-        s->only_drains = !has_snapshots;
+        s->is_only_draining = !has_snapshots;
         s->phase = SNAPSHOTTING;
-        ask(s, has_snapshots ? KAP_UDF_SNAPSHOT : KAP_UDF_NONE);
+        send_request(s, has_snapshots ? KAP_UDF_SNAPSHOT : KAP_UDF_NONE);
     }
-    while (s->phase == SNAPSHOTTING && kap_node_alone(n))
+    while (s->phase == SNAPSHOTTING && kap_node_may_block(n))
         await_output(n, s);
     return s->phase != SNAPSHOTTING;
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     struct state *s = state;
-    const bool agrees = kap_agreed_has_state(s->agreed);
-    if (agrees || s->snapshot.n || s->held.n || s->batch_open) {
-        struct kap_snap w = kap_snap_writer(out, agrees ? SNAPSHOT_VERSION : SNAPSHOT_WITHOUT_REPLICAS);
+    const bool has_agreed_state = kap_agreed_has_state(s->agreed);
+    if (has_agreed_state || s->snapshot.n || s->buffered_input.n || s->is_batch_open) {
+        struct kap_snap w = kap_snap_writer(out, has_agreed_state ? SNAPSHOT_VERSION : SNAPSHOT_WITHOUT_REPLICAS);
         kap_snap_bytes(&w, kap_buf_str(&s->snapshot));
-        kap_snap_bytes(&w, kap_buf_str(&s->held));
-        kap_snap_byte(&w, (uint8_t)(s->batch_open | s->batch_by_name << 1));
-        kap_snap_u64(&w, s->in_batch);
+        kap_snap_bytes(&w, kap_buf_str(&s->buffered_input));
+        kap_snap_byte(&w, (uint8_t)(s->is_batch_open | s->batch_by_name << 1));
+        kap_snap_u64(&w, s->batch_points);
         kap_snap_bytes(&w, kap_buf_str(&s->batch));
-        if (agrees)
+        if (has_agreed_state)
             kap_agreed_save(s->agreed, &w);
     }
-    if (s->phase != SNAPSHOT_THERE)
+    if (s->phase != SNAPSHOT_READY)
         return;
-    flow(s);
+    resume_input(s);
     kap_node_wake(n); /* for what has come behind the snapshot */
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct state *s = state;
     struct kap_snap r;
     KAP_TRY(kap_snap_reader_since(&r, data, SNAPSHOT_WITHOUT_REPLICAS, SNAPSHOT_VERSION, err));
     kap_buf_add(&s->snapshot, kap_snap_get_bytes(&r));
-    kap_buf_add(&s->held, kap_snap_get_bytes(&r));
+    kap_buf_add(&s->buffered_input, kap_snap_get_bytes(&r));
     const uint8_t batch = kap_snap_get_byte(&r);
-    s->batch_open = batch & 1;
+    s->is_batch_open = batch & 1;
     s->batch_by_name = batch >> 1 & 1;
-    s->in_batch = (uint32_t)kap_snap_get_u64(&r);
+    s->batch_points = (uint32_t)kap_snap_get_u64(&r);
     kap_buf_add(&s->batch, kap_snap_get_bytes(&r));
     if (r.version == SNAPSHOT_VERSION)
         kap_agreed_load(s->agreed, &r);
     return kap_snap_end(&r, err);
 }
 
-static void reach(const struct kap_graph_node *node, struct kap_node_lookback *ret)
+static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
-    ret->unlimited = true;
+    ret->is_unlimited = true;
 }
 
 static const struct kap_node_run run = {
-    .reach = reach,
+    .lookback = get_lookback,
     .progress = kap_stop_progress,
     .state_size = sizeof(struct state),
     .open = open_udf,
     .close = close_udf,
-    .point = point,
-    .begin = begin,
-    .batch_point = batch_point,
-    .end = end,
-    .barrier = barrier,
-    .delete_group = delete_group,
-    .finish = finish,
-    .settle = wait_for_results,
-    .wake = wake,
-    .save = save,
-    .load = load,
-    .prepare = prepare,
+    .point = on_point,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .end = on_batch_end,
+    .barrier = on_barrier,
+    .delete_group = on_delete_group,
+    .finish = on_finish,
+    .drain = wait_for_results,
+    .wake = on_wake,
+    .save = save_state,
+    .load = load_state,
+    .prepare_save = prepare_save,
     .counters = counters,
 };
 
 /* ---- functions as types ---- */
 
-static enum kap_status refuse(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                              const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status refuse_use(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct function *f = ((const struct type *)(const void *)node->type)->function;
     kap_lock(&f->lock);
-    const enum kap_status st = kap_fail(err, f->why.status, "the UDF cannot be used: %s", f->why.msg);
+    const enum kap_status st = kap_fail(err, f->error.status, "the UDF cannot be used: %s", f->error.msg);
     kap_unlock(&f->lock);
     return st;
 }
@@ -753,7 +755,7 @@ static struct type *new_type(struct function *f)
     return t;
 }
 
-static const struct kap_prop *options_of(struct kap_arena *arena, const struct kap_udf_message *info)
+static const struct kap_prop *make_option_props(struct kap_arena *arena, const struct kap_udf_message *info)
 {
     struct kap_prop *props = KAP_ARENA_ARRAY(arena, struct kap_prop, info->noptions + 1);
     for (size_t i = 0; i < info->noptions; i++) {
@@ -769,48 +771,49 @@ static const struct kap_prop *options_of(struct kap_arena *arena, const struct k
 }
 
 /* With the lock held. */
-static const struct type *learn(struct function *f)
+static const struct type *request_type(struct function *f)
 {
     struct kap_udf_message info;
-    bool recalled;
-    struct kap_udf_session *s = f->asked ? KAP_STEAL(f->asked) : kap_udf_ask(f->host, f->program);
-    if (kap_udf_answer(s, f->file, f->arena, &info, &recalled, &f->why) != KAP_OK)
-        return f->unusable;
-    if (recalled && f->recalled)
-        return f->recalled;
+    bool is_stored;
+    struct kap_udf_session *s = f->info_session ? KAP_STEAL(f->info_session)
+                                                : kap_udf_request_info(f->host, f->program);
+    if (kap_udf_await_info(s, f->file, f->arena, &info, &is_stored, &f->error) != KAP_OK)
+        return f->unusable_type;
+    if (is_stored && f->stored_type)
+        return f->stored_type;
     struct type *t = new_type(f);
     t->type.wants = info.wants_batch ? KAP_EDGE_BATCH : KAP_EDGE_STREAM;
     t->type.provides = info.provides_batch ? KAP_EDGE_BATCH : KAP_EDGE_STREAM;
-    t->type.props = options_of(f->arena, &info);
-    *(recalled ? &f->recalled : &f->known) = t;
+    t->type.props = make_option_props(f->arena, &info);
+    *(is_stored ? &f->stored_type : &f->confirmed_type) = t;
     return t;
 }
 
-static const struct type *type_of(struct function *f)
+static const struct type *get_type(struct function *f)
 {
     kap_lock(&f->lock);
-    const struct type *t = f->known ? f->known : learn(f);
+    const struct type *t = f->confirmed_type ? f->confirmed_type : request_type(f);
     kap_unlock(&f->lock);
     return t;
 }
 
 /* The control loop reads scripts only to find their handlers, and must not wait for a function to answer. */
-static const struct kap_node_type *type_without_asking(const struct function *f)
+static const struct kap_node_type *get_type_without_waiting(const struct function *f)
 {
-    const struct type *t = f->known ? f->known : f->recalled;
-    return t ? &t->type : kap_udf_unknown(NULL, f->program->name);
+    const struct type *t = f->confirmed_type ? f->confirmed_type : f->stored_type;
+    return t ? &t->type : kap_udf_get_generic_type(NULL, f->program->name);
 }
 
-const struct kap_node_type *kap_udf_function(void *functions, struct kap_str name)
+const struct kap_node_type *kap_udf_find_type(void *functions, struct kap_str name)
 {
     const struct kap_udf_functions *fs = functions;
     for (size_t i = 0; i < fs->n; i++)
         if (kap_str_eq(fs->v[i].program->name, name))
-            return kap_on_loop() ? type_without_asking(&fs->v[i]) : &type_of(&fs->v[i])->type;
+            return kap_on_loop() ? get_type_without_waiting(&fs->v[i]) : &get_type(&fs->v[i])->type;
     return NULL;
 }
 
-const struct kap_node_type *kap_udf_unknown(void *ctx, struct kap_str name)
+const struct kap_node_type *kap_udf_get_generic_type(void *ctx, struct kap_str name)
 {
     static const struct kap_node_type type = { .name = "udf",
                                                .uses_host = true,
@@ -818,20 +821,20 @@ const struct kap_node_type *kap_udf_unknown(void *ctx, struct kap_str name)
                                                .shown = "UDFNode",
                                                .wants = KAP_EDGE_ANY,
                                                .provides = KAP_EDGE_ANY,
-                                               .any_options = true };
+                                               .accepts_any_option = true };
     return &type;
 }
 
 enum kap_status kap_udf_function_check(struct kap_udf_functions *fs, size_t i, struct kap_error *err)
 {
     struct function *f = &fs->v[i];
-    (void)type_of(f);
+    (void)get_type(f);
     kap_lock(&f->lock);
-    const bool known = f->known != NULL;
+    const bool has_responded = f->confirmed_type != NULL;
     kap_unlock(&f->lock);
-    if (known)
+    if (has_responded)
         return KAP_OK;
-    return refuse(NULL, &(struct kap_graph_node){ .type = &f->unusable->type }, NULL, NULL, 0, err);
+    return refuse_use(NULL, &(struct kap_graph_node){ .type = &f->unusable_type->type }, NULL, NULL, 0, err);
 }
 
 struct kap_udf_functions *kap_udf_functions_new(struct kap_udf_host *h, const struct kap_udf_program *programs,
@@ -848,9 +851,9 @@ struct kap_udf_functions *kap_udf_functions_new(struct kap_udf_host *h, const st
         if (dir && !memchr(f->program->name.p, '/', f->program->name.n))
             f->file = kap_asprintf("%s/%.*s", dir, KAP_STR_ARG(f->program->name));
         kap_mutex_init(&f->lock, "nodes/udf");
-        f->unusable = new_type(f);
-        f->unusable->type.args = refuse;
-        f->asked = kap_udf_ask(h, f->program);
+        f->unusable_type = new_type(f);
+        f->unusable_type->type.args = refuse_use;
+        f->info_session = kap_udf_request_info(h, f->program);
     }
     return fs;
 }
@@ -860,7 +863,7 @@ void kap_udf_functions_free(struct kap_udf_functions *fs)
     if (!fs)
         return;
     for (size_t i = 0; i < fs->n; i++) {
-        kap_udf_session_free(fs->v[i].asked);
+        kap_udf_session_free(fs->v[i].info_session);
         kap_free(fs->v[i].file);
         kap_mutex_destroy(&fs->v[i].lock);
         kap_arena_free(fs->v[i].arena);

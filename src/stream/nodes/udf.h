@@ -17,9 +17,9 @@ struct kap_udf_functions *kap_udf_functions_new(struct kap_udf_host *h, const st
                                                 size_t n, const char *dir);
 void kap_udf_functions_free(struct kap_udf_functions *fs); /* NULL is fine */
 /* For struct kap_registry: `functions` is a struct kap_udf_functions. NULL: there is none of that name. */
-const struct kap_node_type *kap_udf_function(void *functions, struct kap_str name);
+const struct kap_node_type *kap_udf_find_type(void *functions, struct kap_str name);
 /* For struct kap_registry where functions cannot be asked: any name is valid, with any options. */
-const struct kap_node_type *kap_udf_unknown(void *ctx, struct kap_str name);
+const struct kap_node_type *kap_udf_get_generic_type(void *ctx, struct kap_str name);
 /* Whether the i-th one can be used; waits for its answer. */
 enum kap_status kap_udf_function_check(struct kap_udf_functions *fs, size_t i, struct kap_error *err);
 

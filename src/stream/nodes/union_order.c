@@ -4,9 +4,9 @@
 #include "stream/runtime/util.h"
 
 enum {
-    SHOWN = 0x80,   /* the parent had a message of the present time */
-    MISSES_MAX = 8, /* so many times without one in a row: none is expected */
-    KEYS_MAX = 8,   /* kinds of tag sets that are distinguished for a parent */
+    HAS_SENT = 0x80, /* the parent had a message of the present time */
+    MISSES_MAX = 8,  /* so many times without one in a row: none is expected */
+    KEYS_MAX = 8,    /* kinds of tag sets that are distinguished for a parent */
     SWEEP_SERIES = 1000
 };
 #define SERIES_KEPT_NS INT64_C(600000000000)
@@ -32,23 +32,23 @@ void kap_union_order_open(struct kap_union_order *t, struct kap_node *n, size_t 
     t->keys = KAP_ARRAY(struct kap_union_order_keys, nparents);
 }
 
-static size_t series_bytes(const struct kap_union_order *t)
+static size_t get_series_bytes(const struct kap_union_order *t)
 {
     return sizeof(struct series) + t->nparents;
 }
 
-static void forget(struct kap_union_order *t, struct series *s)
+static void remove_series(struct kap_union_order *t, struct series *s)
 {
     kap_table_remove(&t->series, s->hash, s);
     kap_free(s);
-    kap_node_charge(t->node, -(int64_t)series_bytes(t));
+    kap_node_charge(t->node, -(int64_t)get_series_bytes(t));
 }
 
 void kap_union_order_close(struct kap_union_order *t)
 {
     struct series *s;
     for (size_t i = 0; (s = kap_table_next(&t->series, &i));)
-        forget(t, s);
+        remove_series(t, s);
     kap_table_done(&t->series);
     for (size_t i = 0; i < t->n; i++)
         kap_message_done(t->node, &t->v[i].m);
@@ -74,7 +74,7 @@ static bool has_keys(const struct kap_union_order_keys *k, uint64_t keys)
     return k->n == KEYS_MAX;
 }
 
-static void forget_old(struct kap_union_order *t)
+static void remove_old_series(struct kap_union_order *t)
 {
     struct series *s;
     int64_t before_ns;
@@ -82,21 +82,21 @@ static void forget_old(struct kap_union_order *t)
         return;
     for (size_t i = 0; (s = kap_table_next(&t->series, &i));)
         if (!s->first && s->time_ns < before_ns)
-            forget(t, s);
+            remove_series(t, s);
     kap_table_fit(&t->series);
-    t->swept = t->series.n;
+    t->series_after_sweep = t->series.n;
 }
 
 static struct series *new_series(struct kap_union_order *t, const struct kap_tags *tags)
 {
-    if (t->series.n > 2 * t->swept + SWEEP_SERIES)
-        forget_old(t);
-    struct series *s = kap_calloc(1, series_bytes(t));
+    if (t->series.n > 2 * t->series_after_sweep + SWEEP_SERIES)
+        remove_old_series(t);
+    struct series *s = kap_calloc(1, get_series_bytes(t));
     s->hash = tags->hash;
     s->keys = hash_keys(tags);
     s->time_ns = t->time_ns;
     kap_table_add(&t->series, s->hash, s);
-    kap_node_charge(t->node, (int64_t)series_bytes(t));
+    kap_node_charge(t->node, (int64_t)get_series_bytes(t));
     return s;
 }
 
@@ -110,13 +110,13 @@ static struct series *find_series(const struct kap_union_order *t, const struct 
 }
 
 /* The series at the present time. */
-static struct series *series_of(struct kap_union_order *t, const struct kap_tags *tags)
+static struct series *get_current_series(struct kap_union_order *t, const struct kap_tags *tags)
 {
     struct series *s = find_series(t, tags);
     if (!s)
         return new_series(t, tags);
     for (size_t i = 0; s->time_ns != t->time_ns && i < t->nparents; i++)
-        s->parents[i] = s->parents[i] & SHOWN ? 0 : (uint8_t)KAP_MIN(s->parents[i] + 1, MISSES_MAX);
+        s->parents[i] = s->parents[i] & HAS_SENT ? 0 : (uint8_t)KAP_MIN(s->parents[i] + 1, MISSES_MAX);
     s->time_ns = t->time_ns;
     return s;
 }
@@ -124,7 +124,7 @@ static struct series *series_of(struct kap_union_order *t, const struct kap_tags
 /* ---- turns ---- */
 
 /* A parent of lower rank may have one as well. */
-static bool is_early(const struct kap_union_order *t, const struct series *s, size_t rank)
+static bool must_wait(const struct kap_union_order *t, const struct series *s, size_t rank)
 {
     for (size_t i = 0; i < rank; i++)
         if (s->parents[i] < MISSES_MAX && has_keys(&t->keys[i], s->keys) && t->may_send(t->ctx, i, t->time_ns))
@@ -140,7 +140,7 @@ static void start_timer(struct kap_union_order *t, int64_t due_ns)
 
 /* Sorted by rank; those of one rank in the order of their arrival. The first of each rank has the place of its last, so that the
  * search takes one step for each rank. */
-static void keep(struct kap_union_order *t, struct series *s, size_t rank, const struct kap_message *m)
+static void add_waiting_message(struct kap_union_order *t, struct series *s, size_t rank, const struct kap_message *m)
 {
     if (t->n == 0) {
         t->since_ns = kap_node_now(t->node);
@@ -148,37 +148,37 @@ static void keep(struct kap_union_order *t, struct series *s, size_t rank, const
             start_timer(t, t->since_ns + WAIT_NS);
     }
     KAP_GROW(t->v, t->cap, t->n + 1);
-    const size_t place = t->n + 1;
+    const size_t new_link = t->n + 1;
     size_t *next = &s->first;
     while (*next && t->v[*next - 1].rank <= rank) {
-        struct kap_union_turn *first = &t->v[*next - 1];
+        struct kap_union_waiting *first = &t->v[*next - 1];
         next = &t->v[first->last - 1].next;
         if (first->rank == rank)
-            first->last = place;
+            first->last = new_link;
     }
-    t->v[t->n++] = (struct kap_union_turn){ .m = *m, .rank = rank, .next = *next, .last = place };
-    *next = place;
+    t->v[t->n++] = (struct kap_union_waiting){ .m = *m, .rank = rank, .next = *next, .last = new_link };
+    *next = new_link;
 }
 
 static void emit_first(struct kap_union_order *t, struct series *s)
 {
-    struct kap_union_turn *first = &t->v[s->first - 1];
+    struct kap_union_waiting *first = &t->v[s->first - 1];
     struct kap_message m = first->m;
     first->m = (struct kap_message){ 0 };
     s->first = first->next;
     if (s->first && t->v[s->first - 1].rank == first->rank)
         t->v[s->first - 1].last = first->last;
-    s->parents[first->rank] = SHOWN;
+    s->parents[first->rank] = HAS_SENT;
     t->emit(t->node, t->ctx, first->rank, &m);
 }
 
 static void emit_ready(struct kap_union_order *t, struct series *s)
 {
-    while (s->first && !is_early(t, s, t->v[s->first - 1].rank))
+    while (s->first && !must_wait(t, s, t->v[s->first - 1].rank))
         emit_first(t, s);
 }
 
-static const struct kap_tags *tags_of(const struct kap_message *m)
+static const struct kap_tags *get_message_tags(const struct kap_message *m)
 {
     return m->kind == KAP_MESSAGE_POINT ? m->point->tags : m->batch->begin.group->tags;
 }
@@ -187,15 +187,15 @@ void kap_union_order_recheck(struct kap_union_order *t)
 {
     for (size_t i = 0; i < t->n; i++)
         if (t->v[i].m.kind != KAP_MESSAGE_NONE)
-            emit_ready(t, series_of(t, tags_of(&t->v[i].m)));
+            emit_ready(t, get_current_series(t, get_message_tags(&t->v[i].m)));
 }
 
-void kap_union_order_pass(struct kap_union_order *t)
+void kap_union_order_flush(struct kap_union_order *t)
 {
     for (size_t i = 0; i < t->n; i++) {
         if (t->v[i].m.kind == KAP_MESSAGE_NONE)
             continue;
-        struct series *s = series_of(t, tags_of(&t->v[i].m));
+        struct series *s = get_current_series(t, get_message_tags(&t->v[i].m));
         while (s->first)
             emit_first(t, s);
     }
@@ -214,34 +214,34 @@ void kap_union_order_timer(struct kap_union_order *t, int64_t now_ns)
     if (t->n && now_ns < t->since_ns + WAIT_NS)
         start_timer(t, t->since_ns + WAIT_NS);
     else
-        kap_union_order_pass(t);
+        kap_union_order_flush(t);
 }
 
-void kap_union_order_take(struct kap_union_order *t, size_t rank, struct kap_message *m)
+void kap_union_order_add(struct kap_union_order *t, size_t rank, struct kap_message *m)
 {
     const int64_t time_ns = kap_message_time(m);
     const bool has_tags = m->kind == KAP_MESSAGE_POINT || m->kind == KAP_MESSAGE_BATCH;
     if (m->kind == KAP_MESSAGE_DELETE) {
-        kap_union_order_pass(t);
+        kap_union_order_flush(t);
         struct series *ended = find_series(t, m->barrier.group->tags);
         if (ended)
-            forget(t, ended);
-    } else if (time_ns > t->time_ns || kap_was_ahead(t->node, t->time_ns, time_ns)) {
-        kap_union_order_pass(t);
+            remove_series(t, ended);
+    } else if (time_ns > t->time_ns || kap_was_far_ahead(t->node, t->time_ns, time_ns)) {
+        kap_union_order_flush(t);
         t->time_ns = time_ns;
     }
     if (!has_tags || time_ns != t->time_ns) { /* late ones do not wait */
         t->emit(t->node, t->ctx, rank, m);
         return;
     }
-    struct series *s = series_of(t, tags_of(m));
+    struct series *s = get_current_series(t, get_message_tags(m));
     if (!has_keys(&t->keys[rank], s->keys))
         t->keys[rank].v[t->keys[rank].n++] = s->keys;
-    if (is_early(t, s, rank)) {
-        keep(t, s, rank, m);
+    if (must_wait(t, s, rank)) {
+        add_waiting_message(t, s, rank, m);
         return;
     }
-    s->parents[rank] = SHOWN;
+    s->parents[rank] = HAS_SENT;
     t->emit(t->node, t->ctx, rank, m);
     emit_ready(t, s);
 }

@@ -13,7 +13,7 @@
 enum { KAP_UNION_ORDER_PARENTS = 16 };
 enum { KAP_UNION_ORDER_TIMER = 1 }; /* ID of the node's timer that ends in kap_union_order_timer() */
 
-struct kap_union_turn;
+struct kap_union_waiting;
 struct kap_union_order_keys;
 
 struct kap_union_order {
@@ -23,16 +23,16 @@ struct kap_union_order {
     bool (*may_send)(void *ctx, size_t rank, int64_t time_ns);                       /* more of that time */
     void *ctx;
     int64_t time_ns; /* the present one */
-    struct kap_union_turn *v;
+    struct kap_union_waiting *v;
     size_t n, cap;    /* what waits, in the order in which it came; KAP_MESSAGE_NONE: it is gone */
     int64_t since_ns; /* when the first of them came, by the node's clock */
     bool has_timer;
     struct kap_table series;
-    size_t swept;                      /* series that were left when old ones were last forgotten */
+    size_t series_after_sweep;         /* series that were left when old ones were last forgotten */
     struct kap_union_order_keys *keys; /* by rank */
 };
 
-struct kap_union_turn {
+struct kap_union_waiting {
     struct kap_message m;
     size_t rank;
     size_t next; /* place + 1 in kap_union_order.v of the next one of the series; 0: none */
@@ -42,8 +42,8 @@ struct kap_union_turn {
 void kap_union_order_open(struct kap_union_order *t, struct kap_node *n, size_t nparents);
 void kap_union_order_close(struct kap_union_order *t);
 /* A message whose time has come at all parents. Takes it. */
-void kap_union_order_take(struct kap_union_order *t, size_t rank, struct kap_message *m);
-void kap_union_order_pass(struct kap_union_order *t); /* time advances: waiting messages are emitted */
+void kap_union_order_add(struct kap_union_order *t, size_t rank, struct kap_message *m);
+void kap_union_order_flush(struct kap_union_order *t); /* time advances: waiting messages are emitted */
 /* may_send() has become false for a parent: emits what waited for it only. */
 void kap_union_order_recheck(struct kap_union_order *t);
 void kap_union_order_start_timer(struct kap_union_order *t); /* for messages of a snapshot, which may have waited */

@@ -29,21 +29,21 @@ static void close_where(struct kap_node *n, void *state)
     kap_lambda_free(((struct state *)state)->lambda);
 }
 
-static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *g)
+static void open_group(struct kap_node *n, void *state, void *gs, struct kap_group *g)
 {
     ((struct group *)gs)->lambda = kap_lambda_state_new(((struct state *)state)->lambda);
 }
 
-static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *g)
+static void close_group(struct kap_node *n, void *state, void *gs, struct kap_group *g)
 {
     kap_lambda_state_free(((struct group *)gs)->lambda);
 }
 
-#define IS_FALSE "the condition was false"
+#define REASON_FALSE "the condition was false"
 
 /* The edges count the points of a stream that are dropped, but not those within a batch. */
-static inline bool passes(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
-                          bool in_batch)
+static inline bool should_pass_point(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
+                                     bool in_batch)
 {
     struct kap_error err;
     bool pass = false;
@@ -52,19 +52,19 @@ static inline bool passes(struct kap_node *n, struct state *s, struct group *gs,
         return false;
     }
     if (in_batch && !pass)
-        kap_node_note_dropped(n, 1, IS_FALSE);
+        kap_node_note_dropped(n, 1, REASON_FALSE);
     return pass;
 }
 
-static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (passes(n, state, gs, p, false))
+    if (should_pass_point(n, state, gs, p, false))
         kap_emit_point(n, p);
     else
         kap_emit_progress(n, &(struct kap_progress){ p->time_ns, p->group });
 }
 
-static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct kap_lambda_state *states[KAP_ROWS_MAX];
     struct kap_rows passed;
@@ -77,34 +77,34 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     return done;
 }
 
-static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
     nb.size_hint = 0;
     kap_emit_begin(n, &nb);
 }
 
-static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    if (passes(n, state, gs, p, true))
+    if (should_pass_point(n, state, gs, p, true))
         kap_emit_batch_point(n, p);
 }
 
-static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     if (g && ((struct group *)gs)->lambda)
         kap_lambda_state_save(((struct group *)gs)->lambda, out);
 }
 
-static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                            struct kap_error *err)
+static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                  struct kap_error *err)
 {
     struct group *group = gs;
     return g && group->lambda && data.n ? kap_lambda_state_load(group->lambda, data, err) : KAP_OK;
 }
 
-static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
-                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+static enum kap_status parse_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct config *c = config;
     if (nargs != 1 || args[0].kind != KAP_ARG_LAMBDA)
@@ -113,33 +113,34 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
+                              void *ctx)
 {
     fn(ctx, ((const struct config *)node->config)->expression);
 }
 
-static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
-    kap_columns_expr(c, ((const struct config *)node->config)->expression);
+    kap_columns_add_expr(c, ((const struct config *)node->config)->expression);
     kap_columns_below(node, c);
 }
 
 static const struct kap_node_run run = {
-    .drops = IS_FALSE,
+    .drop_reason = REASON_FALSE,
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = open_where,
     .close = close_where,
-    .group_open = group_open,
-    .group_close = group_close,
-    .point = point,
-    .rows = rows,
-    .begin = begin,
-    .batch_point = batch_point,
-    .save = save,
-    .load = load,
-    .needs = needs,
-    .expressions = expressions,
+    .group_open = open_group,
+    .group_close = close_group,
+    .point = on_point,
+    .rows = on_rows,
+    .begin = on_batch_begin,
+    .batch_point = on_batch_point,
+    .save = save_state,
+    .load = load_state,
+    .needed_columns = add_needed_columns,
+    .expressions = visit_expressions,
 };
 
 const struct kap_node_type kap_node_where = {
@@ -151,6 +152,6 @@ const struct kap_node_type kap_node_where = {
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_SAME,
     .config_size = sizeof(struct config),
-    .args = args,
+    .args = parse_args,
     .run = &run,
 };

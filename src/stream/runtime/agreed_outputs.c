@@ -11,7 +11,7 @@
 enum {
     BLOCK_OUTPUTS = 512,    /* Blocks end at multiples of it, so replicas that have used different blocks meet again. */
     BLOCK_BYTES = 60 << 10, /* Such a block fits into an entry of the log. */
-    OWING_GROUPS = 1 << 16, /* A function that invents groups would add to `owed` for ever. */
+    DISCARD_GROUPS_MAX = 1 << 16, /* A function that invents groups would add to `to_discard` for ever. */
 };
 
 struct offer {
@@ -24,11 +24,11 @@ struct offer {
 struct kap_agreed {
     struct kap_node *node;
     void (*emit)(struct kap_node *n, void *state, struct kap_str output);
-    uint64_t origin;      /* a hash of the first input; 0: there was none */
-    uint64_t emitted;     /* outputs since then */
-    struct kap_buf own;   /* outputs, each after its group and length, as in a block */
-    size_t done;          /* bytes of them that were emitted or discarded */
-    struct kap_map *owed; /* by group: the number of own outputs to discard */
+    uint64_t origin;            /* a hash of the first input; 0: there was none */
+    uint64_t emitted;           /* outputs since then */
+    struct kap_buf own;         /* outputs, each after its group and length, as in a block */
+    size_t consumed_bytes;      /* bytes of them that were emitted or discarded */
+    struct kap_map *to_discard; /* by group: the number of own outputs to discard */
     struct kap_jobs *jobs;
     struct offer *offer; /* NULL: none is in progress */
     bool has_supplied, was_loaded;
@@ -46,22 +46,23 @@ static bool read_output(struct kap_reader *r, struct output *ret)
     return !r->bad;
 }
 
-static struct kap_str get_waiting(const struct kap_agreed *a)
+static struct kap_str get_queued(const struct kap_agreed *a)
 {
-    return a->done < a->own.n ? kap_strn(a->own.p + a->done, a->own.n - a->done) : KAP_STR("");
+    return a->consumed_bytes < a->own.n ? kap_strn(a->own.p + a->consumed_bytes, a->own.n - a->consumed_bytes)
+                                        : KAP_STR("");
 }
 
-static uint64_t get_owed(const struct kap_agreed *a, uint64_t group)
+static uint64_t get_discard_count(const struct kap_agreed *a, uint64_t group)
 {
-    return (uintptr_t)kap_map_get(a->owed, kap_strn((const char *)&group, sizeof group));
+    return (uintptr_t)kap_map_get(a->to_discard, kap_strn((const char *)&group, sizeof group));
 }
 
-static void set_owed(struct kap_agreed *a, uint64_t group, uint64_t outputs)
+static void set_discard_count(struct kap_agreed *a, uint64_t group, uint64_t outputs)
 {
     const struct kap_str key = kap_strn((const char *)&group, sizeof group);
-    kap_map_del(a->owed, key);
-    if (outputs && kap_map_len(a->owed) < OWING_GROUPS)
-        kap_map_put(a->owed, key, (void *)(uintptr_t)outputs);
+    kap_map_del(a->to_discard, key);
+    if (outputs && kap_map_len(a->to_discard) < DISCARD_GROUPS_MAX)
+        kap_map_put(a->to_discard, key, (void *)(uintptr_t)outputs);
 }
 
 /* --- the numbering --- */
@@ -70,7 +71,7 @@ static void set_owed(struct kap_agreed *a, uint64_t group, uint64_t outputs)
 static void check_loaded_origin(struct kap_agreed *a)
 {
     if (a->was_loaded && !kap_node_continues_replica(a->node)) {
-        a->origin = get_waiting(a).n ? kap_str_hash(get_waiting(a)) | 1 : 0;
+        a->origin = get_queued(a).n ? kap_str_hash(get_queued(a)) | 1 : 0;
         a->emitted = 0;
     }
     a->was_loaded = false;
@@ -93,7 +94,7 @@ void kap_agreed_note_loss(struct kap_agreed *a)
 bool kap_agreed_pass_output(struct kap_agreed *a)
 {
     check_loaded_origin(a);
-    const bool passes = !get_waiting(a).n && !(a->origin && kap_node_has_replicas(a->node));
+    const bool passes = !get_queued(a).n && !(a->origin && kap_node_has_replicas(a->node));
     a->emitted += passes;
     return passes;
 }
@@ -106,7 +107,7 @@ void kap_agreed_add_output(struct kap_agreed *a, uint64_t group, struct kap_str 
 
 size_t kap_agreed_count_bytes(const struct kap_agreed *a)
 {
-    return get_waiting(a).n;
+    return get_queued(a).n;
 }
 
 /* --- an offer, on its thread --- */
@@ -130,14 +131,14 @@ static bool make_offer(struct kap_node_job *job, const _Atomic bool *cancel)
                                                .ctx = o,
                                                .yields = o->yields,
                                                .is_of_leader = true };
-    const enum kap_shared_call_outcome end = o->services->run_once
-                                                 ? o->services->run_once(o->services->ctx, &work, &result)
-                                                 : KAP_SHARED_CALL_RAN;
+    const enum kap_shared_call_outcome outcome = o->services->run_shared_call
+                                                     ? o->services->run_shared_call(o->services->ctx, &work, &result)
+                                                     : KAP_SHARED_CALL_RAN;
     o->is_own = result.data.n == 0;
     kap_buf_done(o->is_own ? &result.data : &o->block);
     if (!o->is_own)
         o->block = result.data;
-    return end != KAP_SHARED_CALL_CANCELLED;
+    return outcome != KAP_SHARED_CALL_CANCELLED;
 }
 
 static void free_offer(struct kap_node_job *job)
@@ -154,25 +155,25 @@ static void free_offer(struct kap_node_job *job)
 static void discard_replaced(struct kap_agreed *a)
 {
     struct output out;
-    for (struct kap_reader r = { .in = get_waiting(a) }; read_output(&r, &out) && get_owed(a, out.group);) {
-        set_owed(a, out.group, get_owed(a, out.group) - 1);
-        a->done = a->own.n - r.in.n;
+    for (struct kap_reader r = { .in = get_queued(a) }; read_output(&r, &out) && get_discard_count(a, out.group);) {
+        set_discard_count(a, out.group, get_discard_count(a, out.group) - 1);
+        a->consumed_bytes = a->own.n - r.in.n;
     }
-    if (a->done > a->own.n / 2) {
-        a->own.n -= a->done;
-        memmove(a->own.p, a->own.p + a->done, a->own.n);
-        a->done = 0;
+    if (a->consumed_bytes > a->own.n / 2) {
+        a->own.n -= a->consumed_bytes;
+        memmove(a->own.p, a->own.p + a->consumed_bytes, a->own.n);
+        a->consumed_bytes = 0;
     }
 }
 
 static struct kap_str cut_block(const struct kap_agreed *a)
 {
-    const struct kap_str all = get_waiting(a);
+    const struct kap_str all = get_queued(a);
     struct kap_reader r = { .in = all };
     struct output out;
     size_t bytes = 0;
     for (uint64_t left = BLOCK_OUTPUTS - a->emitted % BLOCK_OUTPUTS; left && read_output(&r, &out); left--) {
-        if (bytes && (all.n - r.in.n > BLOCK_BYTES || get_owed(a, out.group)))
+        if (bytes && (all.n - r.in.n > BLOCK_BYTES || get_discard_count(a, out.group)))
             break;
         bytes = all.n - r.in.n;
     }
@@ -200,10 +201,10 @@ static void emit_block(struct kap_agreed *a)
     struct output out;
     a->has_supplied = o->is_own;
     if (o->is_own)
-        a->done += o->block.n;
+        a->consumed_bytes += o->block.n;
     for (struct kap_reader r = { .in = kap_buf_str(&o->block) }; read_output(&r, &out); a->emitted++) {
         if (!o->is_own)
-            set_owed(a, out.group, get_owed(a, out.group) + 1);
+            set_discard_count(a, out.group, get_discard_count(a, out.group) + 1);
         a->emit(a->node, a->node->state, out.bytes);
     }
     kap_jobs_release_job(&o->job);
@@ -220,7 +221,7 @@ bool kap_agreed_emit_outputs(struct kap_agreed *a)
     return has_block;
 }
 
-void kap_agreed_settle_outputs(struct kap_agreed *a)
+void kap_agreed_drain_outputs(struct kap_agreed *a)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + KAP_TAKEOVER_NS;
     do
@@ -234,7 +235,8 @@ struct kap_agreed *kap_agreed_new(struct kap_node *n,
                                   void (*emit)(struct kap_node *n, void *state, struct kap_str output))
 {
     struct kap_agreed *a = KAP_NEW(struct kap_agreed);
-    *a = (struct kap_agreed){ n, emit, .owed = kap_map_new(), .jobs = kap_jobs_new(n, KAP_STR("other replicas")) };
+    *a = (struct kap_agreed){ n, emit, .to_discard = kap_map_new(),
+                              .jobs = kap_jobs_new(n, KAP_STR("other replicas")) };
     return a;
 }
 
@@ -244,14 +246,14 @@ void kap_agreed_free(struct kap_agreed *a)
     if (a->offer)
         kap_jobs_release_job(&a->offer->job);
     kap_buf_done(&a->own);
-    kap_map_free(a->owed);
+    kap_map_free(a->to_discard);
     kap_free(a);
 }
 
 bool kap_agreed_has_state(struct kap_agreed *a)
 {
     check_loaded_origin(a);
-    return get_waiting(a).n || (a->origin && kap_node_has_replicas(a->node));
+    return get_queued(a).n || (a->origin && kap_node_has_replicas(a->node));
 }
 
 void kap_agreed_save(struct kap_agreed *a, struct kap_snap *w)
@@ -260,9 +262,9 @@ void kap_agreed_save(struct kap_agreed *a, struct kap_snap *w)
     void *outputs;
     kap_snap_u64(w, a->origin);
     kap_snap_u64(w, a->emitted);
-    kap_snap_bytes(w, get_waiting(a));
-    kap_snap_u64(w, kap_map_len(a->owed));
-    for (size_t i = 0; kap_map_next(a->owed, &i, &key, &outputs);) {
+    kap_snap_bytes(w, get_queued(a));
+    kap_snap_u64(w, kap_map_len(a->to_discard));
+    for (size_t i = 0; kap_map_next(a->to_discard, &i, &key, &outputs);) {
         uint64_t group;
         memcpy(&group, key.p, sizeof group);
         kap_snap_u64(w, group);
@@ -276,11 +278,11 @@ void kap_agreed_load(struct kap_agreed *a, struct kap_snap *r)
     a->origin = kap_snap_get_u64(r);
     a->emitted = kap_snap_get_u64(r);
     kap_buf_add(&a->own, kap_snap_get_bytes(r));
-    for (struct kap_reader own = { .in = get_waiting(a) }; own.in.n;)
+    for (struct kap_reader own = { .in = get_queued(a) }; own.in.n;)
         r->bad |= !read_output(&own, &out);
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         const uint64_t group = kap_snap_get_u64(r);
-        set_owed(a, group, kap_snap_get_u64(r));
+        set_discard_count(a, group, kap_snap_get_u64(r));
     }
     a->was_loaded = true;
     kap_node_wake(a->node);

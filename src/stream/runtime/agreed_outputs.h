@@ -28,7 +28,7 @@ size_t kap_agreed_count_bytes(const struct kap_agreed *a); /* that wait */
 
 /* When the node wakes, after it has added outputs. True: some were emitted. */
 bool kap_agreed_emit_outputs(struct kap_agreed *a);
-void kap_agreed_settle_outputs(struct kap_agreed *a); /* The task is being stopped. Waits for a moment. */
+void kap_agreed_drain_outputs(struct kap_agreed *a); /* The task is being stopped. Waits for a moment. */
 
 bool kap_agreed_has_state(struct kap_agreed *a);
 void kap_agreed_save(struct kap_agreed *a, struct kap_snap *w);

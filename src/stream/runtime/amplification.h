@@ -7,13 +7,13 @@
 
 #include "stream/runtime/node.h"
 
-/* Messages of one time at one node while one that entered is processed; KAP_SURGE_STEP more for each that has ever entered. */
-enum { KAP_AMPLIFICATION_MAX = 250000, KAP_SURGE_STEP = 8 };
+/* Messages of one time at one node while one that entered is processed; KAP_AMPLIFICATION_STEP more for each that has ever entered. */
+enum { KAP_AMPLIFICATION_MAX = 250000, KAP_AMPLIFICATION_STEP = 8 };
 
 struct kap_amplification { /* in the state of such a node; zero at first */
     int64_t entered, time_ns, n;
 };
 /* For each message that comes, with its time. False: the task ends, and nothing more is to be done. */
-bool kap_amplification_goes_on(struct kap_node *n, struct kap_amplification *s, int64_t time_ns);
+bool kap_amplification_check(struct kap_node *n, struct kap_amplification *s, int64_t time_ns);
 
 #endif

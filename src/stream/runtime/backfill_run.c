@@ -1,4 +1,4 @@
-/* Builds the state of a task from past points. kap_node_run.reach says how much of the past a node needs. After a
+/* Builds the state of a task from past points. kap_node_run.lookback says how much of the past a node needs. After a
  * change of the script, a second rig supplies the nodes that lost their state (kept_nodes.h). A window that could
  * not be filled freezes the levels of the alerts below it (stream/nodes/alert_warmup.c). */
 #include "stream/runtime/backfill_run.h"
@@ -27,21 +27,21 @@ struct group_key { /* groups of several measurements may be the same one */
     ptrdiff_t source; /* index of the node that selects the points from the stream */
 };
 
-struct closed {              /* a node that does not work on the past */
+struct disabled_node {       /* a node that does not work on the past */
     struct kap_node_run run; /* what it does instead */
-    const struct kap_node_run *own;
+    const struct kap_node_run *original;
     struct kap_map
         *states; /* struct kap_buf, by the group's address: what the checkpoint has, as it is; NULL: the node is open */
 };
 
 struct kap_backfill_run {
     struct kap_services services;
-    struct closed *closed; /* by index of the node */
-    struct kap_runner *rig;
+    struct disabled_node *disabled; /* by index of the node */
+    struct kap_runner *runner;
     struct kap_lost_past lost; /* if it has begun without a checkpoint */
     /* Of the checkpoint; without one nothing of it is used. */
     int64_t state_ns;
-    int64_t (*latest_had)(void *ctx, const struct kap_point *p);
+    int64_t (*find_latest)(void *ctx, const struct kap_point *p);
     void *latest_ctx;
     bool has_state;
     int64_t newest_ns;                     /* point that it has */
@@ -68,66 +68,66 @@ static void ignore_count(struct kap_node *n, void *state, void *gs, int64_t poin
 {
 }
 
-static struct closed *closed_of(const struct kap_node *n)
+static struct disabled_node *get_disabled_node(const struct kap_node *n)
 {
-    return (struct closed *)(uintptr_t)n->run; /* its first member */
+    return (struct disabled_node *)(uintptr_t)n->run; /* its first member */
 }
 
-static struct kap_str address_of(struct kap_group *const *g)
+static struct kap_str make_address_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof(void *));
 }
 
-static void drop_state(struct closed *c, struct kap_group *g)
+static void drop_state(struct disabled_node *c, struct kap_group *g)
 {
-    struct kap_buf *kept = kap_map_del(c->states, address_of(&g));
+    struct kap_buf *kept = kap_map_del(c->states, make_address_key(&g));
     if (kept)
         kap_buf_done(kept);
     kap_free(kept);
 }
 
-static enum kap_status keep_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
-                                  struct kap_error *err)
+static enum kap_status store_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
+                                           struct kap_str data, struct kap_error *err)
 {
-    if (!g && closed_of(n)->own->learn)
-        return closed_of(n)->own->load(n, state, gs, g, data, err);
+    if (!g && get_disabled_node(n)->original->learn)
+        return get_disabled_node(n)->original->load(n, state, gs, g, data, err);
     struct kap_buf *kept = KAP_NEW(struct kap_buf);
-    drop_state(closed_of(n), g);
+    drop_state(get_disabled_node(n), g);
     kap_buf_add(kept, data);
-    kap_map_put(closed_of(n)->states, address_of(&g), kept);
+    kap_map_put(get_disabled_node(n)->states, make_address_key(&g), kept);
     return KAP_OK;
 }
 
 /* A node that watches another one has learnt groups, without counting their points. */
-static void pass_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+static void write_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
-    const struct kap_buf *kept = kap_map_get(closed_of(n)->states, address_of(&g));
-    const struct kap_node_run *own = closed_of(n)->own;
+    const struct kap_buf *kept = kap_map_get(get_disabled_node(n)->states, make_address_key(&g));
+    const struct kap_node_run *original = get_disabled_node(n)->original;
     if (kept)
         kap_buf_add(out, kap_buf_str(kept));
-    else if (g ? own->emitted != NULL : own->learn != NULL)
-        own->save(n, state, gs, g, out);
+    else if (g ? original->count_emitted != NULL : original->learn != NULL)
+        original->save(n, state, gs, g, out);
 }
 
 static void close_group(struct kap_node *n, void *state, void *gs, struct kap_group *g)
 {
-    drop_state(closed_of(n), g);
-    if (closed_of(n)->own->group_close)
-        closed_of(n)->own->group_close(n, state, gs, g);
+    drop_state(get_disabled_node(n), g);
+    if (get_disabled_node(n)->original->group_close)
+        get_disabled_node(n)->original->group_close(n, state, gs, g);
 }
 
 /* Without functions for messages the node passes them on. */
-static void close_node(struct kap_node *n, struct closed *ret)
+static void disable_node(struct kap_node *n, struct disabled_node *ret)
 {
-    const struct kap_node_run *own = n->run;
-    const bool stops = own->on_past == KAP_PAST_STOPS;
-    void (*const point)(struct kap_node *, void *, void *, const struct kap_point *, int) = own->learn ? own->learn
-                                                                                                       : ignore_point;
-    *ret = (struct closed){ .own = own, .states = kap_map_new() };
-    ret->run = (struct kap_node_run){ .state_size = own->state_size,
-                                      .group_size = own->group_size,
-                                      .close = own->close,
-                                      .group_open = own->group_open,
+    const struct kap_node_run *original = n->run;
+    const bool stops = original->on_past == KAP_PAST_STOPS;
+    void (*const point)(struct kap_node *, void *, void *, const struct kap_point *,
+                        int) = original->learn ? original->learn : ignore_point;
+    *ret = (struct disabled_node){ .original = original, .states = kap_map_new() };
+    ret->run = (struct kap_node_run){ .state_size = original->state_size,
+                                      .group_size = original->group_size,
+                                      .close = original->close,
+                                      .group_open = original->group_open,
                                       .group_close = close_group,
                                       .point = stops ? point : NULL,
                                       .begin = stops ? ignore_batch : NULL,
@@ -135,28 +135,28 @@ static void close_node(struct kap_node *n, struct closed *ret)
                                       .end = stops ? ignore_batch : NULL,
                                       .barrier = stops ? ignore_barrier : NULL,
                                       .progress = stops ? kap_stop_progress : NULL,
-                                      .emitted = ignore_count,
-                                      .lost_past = own->lost_past,
-                                      .omits_empty_state = own->omits_empty_state,
-                                      .save = own->save ? pass_state : NULL,
-                                      .load = own->load ? keep_state : NULL };
+                                      .count_emitted = ignore_count,
+                                      .lost_past = original->lost_past,
+                                      .omits_empty_state = original->omits_empty_state,
+                                      .save = original->save ? write_encoded_state : NULL,
+                                      .load = original->load ? store_encoded_state : NULL };
     n->run = &ret->run;
 }
 
 /* Before the checkpoint is loaded. stats nodes count what comes live. */
-static void close_outputs(struct kap_backfill_run *f, struct kap_instance *s)
+static void disable_outputs(struct kap_backfill_run *f, struct kap_instance *s)
 {
-    f->closed = KAP_ARRAY(struct closed, s->n + 1);
+    f->disabled = KAP_ARRAY(struct disabled_node, s->n + 1);
     for (size_t i = 0; i < s->n; i++) {
         if (s->nodes[i].gn->nparents == 0) /* points of the stream have no group yet */
             kap_watch_free(&s->nodes[i]);
         if (s->nodes[i].run->on_past != KAP_PAST_RUNS)
-            close_node(&s->nodes[i], &f->closed[i]);
+            disable_node(&s->nodes[i], &f->disabled[i]);
     }
 }
 
 /* After the rig has gone. */
-static void free_closed(struct closed *v, size_t n)
+static void free_disabled_nodes(struct disabled_node *v, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         void *kept;
@@ -170,16 +170,16 @@ static void free_closed(struct closed *v, size_t n)
 }
 
 /* Requests of sideload() for its data remain. */
-static void close_services(struct kap_services *s)
+static void disable_services(struct kap_services *s)
 {
     const struct kap_services *none = &kap_services_none;
     s->clock = NULL; /* the rig's */
-    s->hurries = true;
+    s->is_fast_forward = true;
     s->alert_restore = none->alert_restore;
     s->alert_collect = none->alert_collect;
     s->alert_is_inhibited = NULL;
     s->alert_end_group = NULL;
-    s->alert_ends = NULL;
+    s->alert_end_count = NULL;
     s->alert_bundle = NULL;
     s->alert_globals = NULL;
     s->alert_open = none->alert_open;
@@ -188,8 +188,8 @@ static void close_services(struct kap_services *s)
     s->publish = none->publish;
     s->unpublish = none->unpublish;
     s->loopback = none->loopback;
-    s->http_once = NULL;
-    s->run_once = NULL;
+    s->http_shared = NULL;
+    s->run_shared_call = NULL;
     s->influxdb_write = none->influxdb_write;
     s->influxdb_create = none->influxdb_create;
     s->scale_check = none->scale_check;
@@ -209,7 +209,7 @@ static void note_dims(struct kap_backfill_run *f, const struct kap_dims *d)
         f->dims[f->ndims++] = d;
 }
 
-static struct kap_str key_of(const struct group_key *k)
+static struct kap_str make_group_key(const struct group_key *k)
 {
     return kap_strn((const char *)k, sizeof *k);
 }
@@ -217,18 +217,18 @@ static struct kap_str key_of(const struct group_key *k)
 static void note_latest(struct kap_backfill_run *f, struct kap_group *g, ptrdiff_t source, int64_t ns)
 {
     const struct group_key key = { g, source };
-    struct latest *l = kap_map_get(f->groups, key_of(&key));
+    struct latest *l = kap_map_get(f->groups, make_group_key(&key));
     if (!l) {
         l = KAP_NEW(struct latest);
         *l = (struct latest){ kap_group_ref(g), ns };
-        kap_map_put(f->groups, key_of(&key), l);
+        kap_map_put(f->groups, make_group_key(&key), l);
         note_dims(f, g->dims);
     }
     l->ns = KAP_MAX(l->ns, ns);
     f->newest_ns = KAP_MAX(f->newest_ns, ns);
 }
 
-static void note_node(struct kap_backfill_run *f, struct kap_node *n, ptrdiff_t source)
+static void note_node_times(struct kap_backfill_run *f, struct kap_node *n, ptrdiff_t source)
 {
     struct kap_group *g;
     void *gs;
@@ -245,7 +245,7 @@ static bool is_source(const struct kap_graph_node *n)
 }
 
 /* The one that the node's messages come from, with the times of their points. */
-static ptrdiff_t source_of(const struct kap_graph_node *n, const ptrdiff_t *sources)
+static ptrdiff_t find_source(const struct kap_graph_node *n, const ptrdiff_t *sources)
 {
     if (is_source(n))
         return (ptrdiff_t)n->index;
@@ -256,25 +256,25 @@ static ptrdiff_t source_of(const struct kap_graph_node *n, const ptrdiff_t *sour
     return source;
 }
 
-static void note_state(struct kap_backfill_run *f, struct kap_instance *s)
+static void note_checkpoint_times(struct kap_backfill_run *f, struct kap_instance *s)
 {
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(s->graph);
     KAP_AUTO_FREE ptrdiff_t *sources = KAP_ARRAY(ptrdiff_t, s->n + 1);
     for (size_t i = 0; i < s->n; i++) {
         const size_t at = sorted[i]->index;
-        sources[at] = source_of(sorted[i], sources);
+        sources[at] = find_source(sorted[i], sources);
         if (sources[at] != NO_SOURCE && s->nodes[at].run->latest_ns)
-            note_node(f, &s->nodes[at], sources[at]);
+            note_node_times(f, &s->nodes[at], sources[at]);
     }
 }
 
-static int64_t latest_from(struct kap_backfill_run *f, ptrdiff_t source, const struct kap_point *p)
+static int64_t find_latest_of_source(struct kap_backfill_run *f, ptrdiff_t source, const struct kap_point *p)
 {
-    struct kap_groups *groups = kap_runner_groups(f->rig);
+    struct kap_groups *groups = kap_runner_groups(f->runner);
     int64_t latest_ns = INT64_MIN;
     for (size_t i = 0; i < f->ndims; i++) {
         struct kap_group *g = kap_groups_get(groups, f->dims[i], p->name, p->tags);
-        const struct latest *l = kap_map_get(f->groups, key_of(&(struct group_key){ g, source }));
+        const struct latest *l = kap_map_get(f->groups, make_group_key(&(struct group_key){ g, source }));
         if (l)
             latest_ns = KAP_MAX(latest_ns, l->ns);
         kap_group_unref(groups, g);
@@ -284,9 +284,9 @@ static int64_t latest_from(struct kap_backfill_run *f, ptrdiff_t source, const s
 
 /* The time of the latest point of the series that the checkpoint has. If neither a node nor the input log knows it, it is the time of
  * the checkpoint. That is a guess, as data arrive late and clocks differ. */
-static int64_t latest_of(struct kap_backfill_run *f, const struct kap_point *p)
+static int64_t find_latest_of_series(struct kap_backfill_run *f, const struct kap_point *p)
 {
-    struct kap_instance *s = kap_runner_instance(f->rig);
+    struct kap_instance *s = kap_runner_instance(f->runner);
     int64_t latest_ns = INT64_MIN;
     for (size_t i = 0; i < s->n; i++) {
         struct kap_node *n = &s->nodes[i];
@@ -295,21 +295,21 @@ static int64_t latest_of(struct kap_backfill_run *f, const struct kap_point *p)
             continue;
         n->run->route_key(n, n->state, &wanted);
         if (!wanted.name || wanted.name == p->name)
-            latest_ns = KAP_MAX(latest_ns, latest_from(f, (ptrdiff_t)i, p));
+            latest_ns = KAP_MAX(latest_ns, find_latest_of_source(f, (ptrdiff_t)i, p));
     }
-    if (latest_ns == INT64_MIN && f->latest_had)
-        latest_ns = f->latest_had(f->latest_ctx, p);
+    if (latest_ns == INT64_MIN && f->find_latest)
+        latest_ns = f->find_latest(f->latest_ctx, p);
     return latest_ns == INT64_MIN ? f->state_ns : latest_ns;
 }
 
-static bool is_known(struct kap_backfill_run *f, const struct kap_point *p)
+static bool is_in_checkpoint(struct kap_backfill_run *f, const struct kap_point *p)
 {
     const uint64_t hashes[] = { p->db->hash, p->rp->hash, p->name->hash, p->tags->hash };
     const struct kap_str key = kap_strn((const char *)hashes, sizeof hashes);
     struct latest *l = kap_map_get(f->series, key);
     if (!l) {
         l = KAP_NEW(struct latest);
-        l->ns = latest_of(f, p);
+        l->ns = find_latest_of_series(f, p);
         kap_map_put(f->series, key, l);
     }
     return p->time_ns <= l->ns;
@@ -321,7 +321,7 @@ static void free_latest(struct kap_backfill_run *f, struct kap_map *m)
     for (size_t i = 0; kap_map_next(m, &i, NULL, &value);) {
         const struct latest *l = value;
         if (l->group)
-            kap_group_unref(kap_runner_groups(f->rig), l->group);
+            kap_group_unref(kap_runner_groups(f->runner), l->group);
         kap_free(value);
     }
     kap_map_free(m);
@@ -336,26 +336,26 @@ enum kap_status kap_backfill_run_new(const struct kap_backfill_run_options *o, s
     f->services = o->services ? *o->services : kap_services_none;
     f->has_state = o->state.n > 0;
     f->state_ns = o->state_ns;
-    f->latest_had = o->latest_had;
+    f->find_latest = o->find_latest;
     f->latest_ctx = o->latest_ctx;
     f->newest_ns = INT64_MIN;
     f->lost = (struct kap_lost_past){ o->kept, INT64_MAX, INT64_MIN };
     f->groups = kap_map_new();
     f->series = kap_map_new();
-    close_services(&f->services);
+    disable_services(&f->services);
     /* Nodes must not take the time between the checkpoint and the first point for a pause of the data. */
     const int64_t now_ns = f->has_state ? KAP_MAX(o->state_ns, o->from_ns) : o->from_ns;
     const struct kap_runner_options options = { .task = o->task, .services = &f->services, .now_ns = now_ns };
-    enum kap_status st = kap_runner_new(o->graph, &options, &f->rig, err);
+    enum kap_status st = kap_runner_new(o->graph, &options, &f->runner, err);
     if (st == KAP_OK) {
-        struct kap_instance *s = kap_runner_instance(f->rig);
+        struct kap_instance *s = kap_runner_instance(f->runner);
         s->budget_bytes = o->budget_bytes;
-        s->silent = true;
-        close_outputs(f, s);
+        s->hides_errors = true;
+        disable_outputs(f, s);
         if (f->has_state)
             st = kap_instance_load(s, o->state, o->state_changed, err);
         if (f->has_state && st == KAP_OK)
-            note_state(f, s);
+            note_checkpoint_times(f, s);
     }
     if (st == KAP_OK)
         *ret = f;
@@ -370,39 +370,39 @@ void kap_backfill_run_free(struct kap_backfill_run *f)
         return;
     free_latest(f, f->groups);
     free_latest(f, f->series);
-    const size_t n = f->closed ? kap_runner_instance(f->rig)->n : 0;
-    kap_runner_free(f->rig);
-    free_closed(f->closed, n);
+    const size_t n = f->disabled ? kap_runner_instance(f->runner)->n : 0;
+    kap_runner_free(f->runner);
+    free_disabled_nodes(f->disabled, n);
     kap_free(f);
 }
 
 /* --- points --- */
 
-int64_t kap_backfill_run_goes_on_from(const struct kap_backfill_run *f)
+int64_t kap_backfill_run_resume_time(const struct kap_backfill_run *f)
 {
     const int64_t newest_ns = f->newest_ns == INT64_MIN ? f->state_ns : KAP_MIN(f->newest_ns, f->state_ns);
     return f->has_state ? newest_ns - LATE_NS : INT64_MIN;
 }
 
-bool kap_backfill_run_has(struct kap_backfill_run *f, const struct kap_point *p)
+bool kap_backfill_run_has_point(struct kap_backfill_run *f, const struct kap_point *p)
 {
-    return f->has_state && is_known(f, p);
+    return f->has_state && is_in_checkpoint(f, p);
 }
 
 enum kap_status kap_backfill_run_point(struct kap_backfill_run *f, const struct kap_point *p, struct kap_error *err)
 {
-    if (kap_backfill_run_has(f, p))
+    if (kap_backfill_run_has_point(f, p))
         return KAP_OK;
     f->lost.first_ns = KAP_MIN(f->lost.first_ns, p->time_ns);
     f->lost.last_ns = KAP_MAX(f->lost.last_ns, p->time_ns);
-    kap_runner_come_to(f->rig, p->time_ns);
-    kap_runner_point(f->rig, NULL, p);
-    return kap_runner_failed(f->rig, err) ? KAP_ESTATE : KAP_OK;
+    kap_runner_advance_if_later(f->runner, p->time_ns);
+    kap_runner_point(f->runner, NULL, p);
+    return kap_runner_has_failed(f->runner, err) ? KAP_ESTATE : KAP_OK;
 }
 
 void kap_backfill_run_save(struct kap_backfill_run *f, struct kap_buf *out)
 {
     if (!f->has_state)
-        kap_instance_lose_past(kap_runner_instance(f->rig), &f->lost);
-    kap_runner_save(f->rig, out);
+        kap_instance_lose_past(kap_runner_instance(f->runner), &f->lost);
+    kap_runner_save(f->runner, out);
 }

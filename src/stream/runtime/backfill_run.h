@@ -21,7 +21,7 @@ struct kap_backfill_run_options {
     const bool *kept;                    /* without a checkpoint: see struct kap_lost_past */
     int64_t state_ns;                    /* when it was saved */
     /* The time of the latest point of a series that went into the checkpoint; INT64_MIN: not known. May be NULL. */
-    int64_t (*latest_had)(void *ctx, const struct kap_point *p);
+    int64_t (*find_latest)(void *ctx, const struct kap_point *p);
     void *latest_ctx;
     int64_t budget_bytes; /* that the state may take; 0: any */
     int64_t from_ns;      /* of the first points */
@@ -32,9 +32,9 @@ enum kap_status kap_backfill_run_new(const struct kap_backfill_run_options *opti
                                      struct kap_error *err);
 void kap_backfill_run_free(struct kap_backfill_run *f); /* NULL is fine */
 /* Points from then on may be new to the checkpoint; INT64_MIN: there is none. */
-int64_t kap_backfill_run_goes_on_from(const struct kap_backfill_run *f);
-bool kap_backfill_run_has(struct kap_backfill_run *f,
-                          const struct kap_point *p); /* whether the checkpoint has the point */
+int64_t kap_backfill_run_resume_time(const struct kap_backfill_run *f);
+bool kap_backfill_run_has_point(struct kap_backfill_run *f,
+                                const struct kap_point *p); /* whether the checkpoint has the point */
 /* Points of a series in the order of time. KAP_ESTATE: a node has ended the task. */
 enum kap_status kap_backfill_run_point(struct kap_backfill_run *f, const struct kap_point *p, struct kap_error *err);
 /* Appends the state, for a task of the same graph. */

@@ -31,7 +31,7 @@ void kap_columns_add(struct kap_columns *c, const struct kap_sym *name)
     c->names[c->n++] = name;
 }
 
-void kap_columns_expr(struct kap_columns *c, const struct kap_expr *e)
+void kap_columns_add_expr(struct kap_columns *c, const struct kap_expr *e)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return;
@@ -39,10 +39,10 @@ void kap_columns_expr(struct kap_columns *c, const struct kap_expr *e)
         kap_columns_add(c, kap_sym(e->name));
         c->tags = true;
     }
-    kap_columns_expr(c, e->left);
-    kap_columns_expr(c, e->right);
+    kap_columns_add_expr(c, e->left);
+    kap_columns_add_expr(c, e->right);
     for (size_t i = 0; i < e->nargs; i++)
-        kap_columns_expr(c, e->args[i]);
+        kap_columns_add_expr(c, e->args[i]);
 }
 
 static void add_all(struct kap_columns *c, const struct kap_columns *more)
@@ -55,14 +55,14 @@ static void add_all(struct kap_columns *c, const struct kap_columns *more)
 
 void kap_columns_below(const struct kap_graph_node *node, struct kap_columns *c)
 {
-    if (kap_plan(node)->below) {
-        add_all(c, kap_plan(node)->below);
+    if (kap_plan(node)->columns_below) {
+        add_all(c, kap_plan(node)->columns_below);
         return;
     }
     for (size_t i = 0; i < node->nchildren; i++) {
         const struct kap_graph_node *child = node->children[i];
-        if (child->type->run && child->type->run->needs)
-            child->type->run->needs(child, c);
+        if (child->type->run && child->type->run->needed_columns)
+            child->type->run->needed_columns(child, c);
         else
             c->all = c->tags = true;
     }

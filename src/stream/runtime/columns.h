@@ -1,5 +1,5 @@
 /* Which columns of a stream are read further down, so that a window keeps no others.
- * A node type says what it reads through kap_node_run.needs; one that has no such function reads everything. */
+ * A node type says what it reads through kap_node_run.needed_columns; one that has no such function reads everything. */
 #ifndef KAP_STREAM_RUNTIME_COLUMNS_H
 #define KAP_STREAM_RUNTIME_COLUMNS_H
 
@@ -22,7 +22,7 @@ void kap_columns_done(struct kap_columns *c);
 void kap_columns_add(struct kap_columns *c, const struct kap_sym *name);
 bool kap_columns_has(const struct kap_columns *c, const struct kap_sym *name);
 /* All names in an expression; they may be fields or tags. */
-void kap_columns_expr(struct kap_columns *c, const struct kap_expr *e);
+void kap_columns_add_expr(struct kap_columns *c, const struct kap_expr *e);
 /* What the children of `node` read. The graph has a plan (stream/runtime/plan.h). */
 void kap_columns_below(const struct kap_graph_node *node, struct kap_columns *c);
 /* What is read below, of a node that passes points on as they are, or with a field named `made` set anew. */

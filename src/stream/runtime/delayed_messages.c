@@ -8,10 +8,10 @@
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 
-#define BACKLOG_BYTES ((size_t)32 << 20)
-#define SETTLE_NS (5 * KAP_S)
-#define SAVE_NS KAP_S
-#define BEHIND_NS (30 * KAP_S) /* A longer wait is a problem. */
+#define QUEUE_MAX_BYTES ((size_t)32 << 20)
+#define DRAIN_WAIT_NS (5 * KAP_S)
+#define SAVE_WAIT_NS KAP_S
+#define LAGGING_NS (30 * KAP_S) /* A longer wait is a problem. */
 enum { ITEMS_AT_ONCE = 4096, SNAPSHOT_VERSION = 1 };
 
 enum kind { POINT, BATCH, BARRIER, PROGRESS, DELETE_GROUP, KINDS };
@@ -19,7 +19,7 @@ enum kind { POINT, BATCH, BARRIER, PROGRESS, DELETE_GROUP, KINDS };
 struct context { /* what nodes can ask about the present message */
     int64_t pinned_ns, tick_ns, position_ns;
     enum kap_recovery_phase recovery;
-    bool is_resubmitted, is_overtaken, overlaps, is_entry_time, has_gap;
+    bool is_resubmitted, is_overtaken, overlaps_replicas, is_entry_time, has_gap;
 };
 
 struct kap_delayed_item {
@@ -39,7 +39,7 @@ static struct context read_context(const struct kap_instance *s)
                              .recovery = s->recovery,
                              .is_resubmitted = kap_points_are_resubmitted(),
                              .is_overtaken = s->is_overtaken,
-                             .overlaps = s->overlaps,
+                             .overlaps_replicas = s->overlaps_replicas,
                              .is_entry_time = s->replay.is_entry_time };
 }
 
@@ -54,8 +54,8 @@ static struct context swap_context(struct kap_instance *s, const struct context 
     s->replay.has_gap = c->has_gap;
     s->recovery = c->recovery;
     s->is_overtaken = c->is_overtaken;
-    s->overlaps = c->overlaps;
-    s->watched = s->timing || s->follows || s->recovery;
+    s->overlaps_replicas = c->overlaps_replicas;
+    s->uses_slow_path = s->is_timing || s->records_causes || s->recovery;
     return before;
 }
 
@@ -161,12 +161,12 @@ bool kap_delayed_wake(struct kap_node *n, void *state)
     return steps > 0;
 }
 
-void kap_delayed_settle(struct kap_node *n, void *state)
+void kap_delayed_drain(struct kap_node *n, void *state)
 {
     struct kap_delayed *b = state;
     if (!b->first)
         return;
-    const int64_t until_ns = b->first->m.since_ns + SETTLE_NS;
+    const int64_t until_ns = b->first->m.since_ns + DRAIN_WAIT_NS;
     while (kap_delayed_wake(n, b) || (b->first && kap_jobs_await_job(b->jobs, b->first->m.job, until_ns)))
         continue;
     kap_jobs_halt(b->jobs);
@@ -174,21 +174,22 @@ void kap_delayed_settle(struct kap_node *n, void *state)
         continue;
 }
 
-static bool is_behind(const struct kap_delayed *b)
+static bool is_lagging(const struct kap_delayed *b)
 {
-    return b->first && kap_clock_mono(&kap_clock_system) - b->first->m.since_ns > BEHIND_NS;
+    return b->first && kap_clock_mono(&kap_clock_system) - b->first->m.since_ns > LAGGING_NS;
 }
 
 void kap_delayed_report_result(struct kap_delayed *b, const char *error)
 {
-    kap_jobs_report_failure(b->jobs, !error && is_behind(b) ? "points wait for more than 30 s" : error);
+    kap_jobs_report_failure(b->jobs, !error && is_lagging(b) ? "points wait for more than 30 s" : error);
 }
 
 /* --- messages arrive --- */
 
 static size_t find_limit(const struct kap_node *n)
 {
-    return n->instance->budget_bytes ? KAP_MIN((size_t)n->instance->budget_bytes / 4, BACKLOG_BYTES) : BACKLOG_BYTES;
+    return n->instance->budget_bytes ? KAP_MIN((size_t)n->instance->budget_bytes / 4, QUEUE_MAX_BYTES)
+                                     : QUEUE_MAX_BYTES;
 }
 
 static void add_message(struct kap_node *n, struct kap_delayed *b, enum kind kind, struct kap_delayed_message m)
@@ -205,9 +206,9 @@ static void add_message(struct kap_node *n, struct kap_delayed *b, enum kind kin
         continue;
 }
 
-static bool check_room(struct kap_node *n, struct kap_delayed *b, const struct kap_group *g)
+static bool check_capacity(struct kap_node *n, struct kap_delayed *b, const struct kap_group *g)
 {
-    if (is_behind(b))
+    if (is_lagging(b))
         kap_delayed_report_result(b, NULL);
     if (b->bytes < find_limit(n))
         return true;
@@ -220,7 +221,7 @@ static bool check_room(struct kap_node *n, struct kap_delayed *b, const struct k
 
 void kap_delayed_add_point(struct kap_node *n, struct kap_delayed *b, const struct kap_point *p)
 {
-    if (check_room(n, b, p->group))
+    if (check_capacity(n, b, p->group))
         add_message(n, b, POINT,
                     (struct kap_delayed_message){ kap_point_copy(p), { .begin = { p->time_ns, p->name, p->group } } });
 }
@@ -229,7 +230,7 @@ void kap_delayed_add_batch(struct kap_node *n, struct kap_delayed *b, struct kap
 {
     struct kap_batch taken = *batch;
     *batch = (struct kap_batch){ 0 };
-    if (check_room(n, b, taken.begin.group))
+    if (check_capacity(n, b, taken.begin.group))
         add_message(n, b, BATCH, (struct kap_delayed_message){ .batch = taken });
     else
         kap_batch_clear(kap_node_groups(n), &taken);
@@ -257,12 +258,12 @@ void kap_delayed_pass_progress(struct kap_node *n, void *state, void *gs, const 
 bool kap_delayed_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     struct kap_delayed *b = state;
-    const bool waits = b->first && b->bytes < find_limit(n);
-    if (waits)
+    const bool is_queued = b->first && b->bytes < find_limit(n);
+    if (is_queued)
         add_signal(n, b, DELETE_GROUP, 0, g);
     else
         kap_emit_delete_group(n, g);
-    return !waits;
+    return !is_queued;
 }
 
 /* --- snapshots --- */
@@ -271,13 +272,13 @@ bool kap_delayed_delete_group(struct kap_node *n, void *state, void *gs, struct 
 bool kap_delayed_prepare(struct kap_node *n, void *state)
 {
     struct kap_delayed *b = state;
-    if (kap_node_alone(n)) {
-        kap_delayed_settle(n, b);
+    if (kap_node_may_block(n)) {
+        kap_delayed_drain(n, b);
         return true;
     }
-    if (b->first && !b->saves_at_ns)
-        b->saves_at_ns = b->first->m.since_ns + SAVE_NS;
-    return !b->first || kap_clock_mono(&kap_clock_system) >= b->saves_at_ns;
+    if (b->first && !b->save_deadline_ns)
+        b->save_deadline_ns = b->first->m.since_ns + SAVE_WAIT_NS;
+    return !b->first || kap_clock_mono(&kap_clock_system) >= b->save_deadline_ns;
 }
 
 static void write_item(struct kap_snap *w, const struct kap_delayed_item *item)
@@ -286,8 +287,8 @@ static void write_item(struct kap_snap *w, const struct kap_delayed_item *item)
     const struct kap_batch_begin *at = &item->m.batch.begin;
     kap_snap_byte(w, (uint8_t)item->kind);
     kap_snap_byte(w, (uint8_t)c->recovery);
-    kap_snap_byte(w, (uint8_t)(c->is_resubmitted | c->is_overtaken << 1 | c->overlaps << 2 | c->is_entry_time << 3 |
-                               c->has_gap << 4));
+    kap_snap_byte(w, (uint8_t)(c->is_resubmitted | c->is_overtaken << 1 | c->overlaps_replicas << 2 |
+                               c->is_entry_time << 3 | c->has_gap << 4));
     kap_snap_i64(w, c->pinned_ns);
     kap_snap_i64(w, c->tick_ns);
     kap_snap_i64(w, c->position_ns);
@@ -307,7 +308,7 @@ static void write_item(struct kap_snap *w, const struct kap_delayed_item *item)
 void kap_delayed_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     struct kap_delayed *b = state;
-    b->saves_at_ns = 0;
+    b->save_deadline_ns = 0;
     if (g || !b->first)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
@@ -321,7 +322,7 @@ static struct context read_saved_context(struct kap_snap *r)
     const uint8_t flags = kap_snap_get_byte(r);
     c.is_resubmitted = flags & 1;
     c.is_overtaken = flags & 2;
-    c.overlaps = flags & 4;
+    c.overlaps_replicas = flags & 4;
     c.is_entry_time = flags & 8;
     c.has_gap = flags & 16;
     c.pinned_ns = kap_snap_get_i64(r);

@@ -24,7 +24,7 @@ struct kap_delayed {
     /* Private: */
     struct kap_delayed_item *first, *last, *unstarted;
     size_t bytes;
-    int64_t saves_at_ns; /* A snapshot waits until then at most; 0: none does. */
+    int64_t save_deadline_ns; /* A snapshot waits until then at most; 0: none does. */
 };
 
 void kap_delayed_done(struct kap_node *n, struct kap_delayed *b);
@@ -39,7 +39,7 @@ void kap_delayed_pass_barrier(struct kap_node *n, void *state, void *gs, const s
 void kap_delayed_pass_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in);
 bool kap_delayed_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
 bool kap_delayed_wake(struct kap_node *n, void *state);
-void kap_delayed_settle(struct kap_node *n, void *state); /* waits until the oldest message is 5 s old, at most */
+void kap_delayed_drain(struct kap_node *n, void *state); /* waits until the oldest message is 5 s old, at most */
 bool kap_delayed_prepare(struct kap_node *n, void *state);
 void kap_delayed_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
 enum kap_status kap_delayed_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,

@@ -8,9 +8,9 @@
 
 #include <stdatomic.h>
 
-static inline void *state_of(struct kap_node *n, struct kap_group *g)
+static inline void *get_group_state(struct kap_node *n, struct kap_group *g)
 {
-    if (!n->grouped)
+    if (!n->has_group_states)
         return NULL;
     if (g->index >= n->nby_index || !n->by_index[g->index] || n->instance->saving)
         return kap_node_group_state(n, g);
@@ -27,84 +27,85 @@ void kap_instance_set_recovery(struct kap_instance *s, enum kap_recovery_phase p
 
 /* What the node does with the present message. Nobody has had the outputs of old points that are added to the state of
  * another replica, so no node may take them as sent. */
-static inline enum kap_on_past handling(const struct kap_node *n)
+static inline enum kap_on_past choose_handling(const struct kap_node *n)
 {
     const enum kap_recovery_phase phase = n->instance->recovery;
-    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->instance->continues_replica))
+    if (phase == KAP_RECOVERY_NONE || (n->run->runs_in_recovery && !n->instance->continues_replica))
         return KAP_PAST_RUNS;
-    const bool repeats = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
-                                                     : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
-    return repeats && !n->instance->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
+    const bool may_repeat = phase == KAP_RECOVERY_MOVED ? n->run->may_repeat
+                                                        : phase == KAP_RECOVERY_RECENT && n->run->is_idempotent;
+    return may_repeat && !n->instance->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */
-static struct kap_timed timed_begin(struct kap_instance *s)
+static struct kap_timed begin_timed_call(struct kap_instance *s)
 {
-    return s->timing ? kap_timed_begin(s) : (struct kap_timed){ 0 };
+    return s->is_timing ? kap_timed_begin(s) : (struct kap_timed){ 0 };
 }
 
-static void timed_end(struct kap_node *n, struct kap_timed t)
+static void end_timed_call(struct kap_node *n, struct kap_timed t)
 {
-    if (n->instance->timing)
+    if (n->instance->is_timing)
         kap_timed_end(n, t, 1);
 }
 
-static struct kap_message_cause step_to(const struct kap_node *n, int in, const struct kap_point *p,
-                                        const struct kap_batch_begin *b, const struct kap_ring *ring)
+static struct kap_message_cause make_cause(const struct kap_node *n, int in, const struct kap_point *p,
+                                           const struct kap_batch_begin *b, const struct kap_ring *ring)
 {
-    return (struct kap_message_cause){ n->instance->steps, (size_t)in < n->gn->nparents ? n->gn->parents[in] : NULL, p,
+    return (struct kap_message_cause){ n->instance->cause, (size_t)in < n->gn->nparents ? n->gn->parents[in] : NULL, p,
                                        b, ring };
 }
 
 /* One message to one node that has a function for it. */
 #define DELIVER(n, in, group, point, batch, ring, call_own) \
     do { \
-        void *gs = state_of((n), (group)); \
-        if (!(n)->instance->watched) { \
+        void *gs = get_group_state((n), (group)); \
+        if (!(n)->instance->uses_slow_path) { \
             call_own; \
             break; \
         } \
-        if (handling(n) != KAP_PAST_RUNS) \
+        if (choose_handling(n) != KAP_PAST_RUNS) \
             break; \
-        const struct kap_message_cause step = step_to((n), (in), (point), (batch), (ring)); \
-        const struct kap_timed started = timed_begin((n)->instance); \
-        (n)->instance->steps = &step; \
+        const struct kap_message_cause step = make_cause((n), (in), (point), (batch), (ring)); \
+        const struct kap_timed started = begin_timed_call((n)->instance); \
+        (n)->instance->cause = &step; \
         call_own; \
-        (n)->instance->steps = step.before; \
-        timed_end((n), started); \
+        (n)->instance->cause = step.previous; \
+        end_timed_call((n), started); \
     } while (0)
 
 /* Apart, so that the way of the others is short. */
-static __attribute__((noinline)) void watched_point(struct kap_node *n, void *gs, const struct kap_point *p, int in)
+static __attribute__((noinline)) void deliver_point_slowly(struct kap_node *n, void *gs, const struct kap_point *p,
+                                                           int in)
 {
     struct kap_instance *s = n->instance;
-    if (handling(n) == KAP_PAST_PASSES)
+    if (choose_handling(n) == KAP_PAST_PASSES)
         kap_emit_point(n, p);
-    if (handling(n) != KAP_PAST_RUNS)
+    if (choose_handling(n) != KAP_PAST_RUNS)
         return;
-    const struct kap_message_cause step = step_to(n, in, p, NULL, NULL);
-    const struct kap_timed started = timed_begin(s);
-    s->steps = &step;
+    const struct kap_message_cause step = make_cause(n, in, p, NULL, NULL);
+    const struct kap_timed started = begin_timed_call(s);
+    s->cause = &step;
     n->run->point(n, n->state, gs, p, in);
-    s->steps = step.before;
-    timed_end(n, started);
+    s->cause = step.previous;
+    end_timed_call(n, started);
 }
 
 static inline void deliver_point(struct kap_node *n, const struct kap_point *p, int in)
 {
-    void *gs = state_of(n, p->group);
+    void *gs = get_group_state(n, p->group);
     if (!n->run->point)
         kap_emit_point(n, p);
-    else if (n->instance->watched)
-        watched_point(n, gs, p, in);
+    else if (n->instance->uses_slow_path)
+        deliver_point_slowly(n, gs, p, in);
     else
         n->run->point(n, n->state, gs, p, in);
 }
 
 static void deliver_begin(struct kap_node *n, const struct kap_batch_begin *b, int in)
 {
-    if (!n->run->begin || handling(n) == KAP_PAST_PASSES) {
-        state_of(n, b->group);
+    if (!n->run->begin || choose_handling(n) == KAP_PAST_PASSES) {
+        get_group_state(n, b->group);
         kap_emit_begin(n, b);
         return;
     }
@@ -113,7 +114,7 @@ static void deliver_begin(struct kap_node *n, const struct kap_batch_begin *b, i
 
 static void deliver_batch_point(struct kap_node *n, const struct kap_point *p, int in)
 {
-    if (!n->run->batch_point || handling(n) == KAP_PAST_PASSES) {
+    if (!n->run->batch_point || choose_handling(n) == KAP_PAST_PASSES) {
         kap_emit_batch_point(n, p);
         return;
     }
@@ -122,7 +123,7 @@ static void deliver_batch_point(struct kap_node *n, const struct kap_point *p, i
 
 static void deliver_end(struct kap_node *n, const struct kap_batch_begin *b, int in)
 {
-    if (!n->run->end || handling(n) == KAP_PAST_PASSES) {
+    if (!n->run->end || choose_handling(n) == KAP_PAST_PASSES) {
         kap_emit_end(n, b);
         return;
     }
@@ -131,7 +132,7 @@ static void deliver_end(struct kap_node *n, const struct kap_batch_begin *b, int
 
 static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int in)
 {
-    if (!n->run->barrier || handling(n) == KAP_PAST_PASSES) {
+    if (!n->run->barrier || choose_handling(n) == KAP_PAST_PASSES) {
         kap_emit_barrier(n, b);
         return;
     }
@@ -140,14 +141,14 @@ static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int
 
 static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in)
 {
-    if (n->instance->saving && n->grouped && kap_node_has_group(n, g))
+    if (n->instance->saving && n->has_group_states && kap_node_has_group(n, g))
         (void)kap_node_group_state(n, g);
-    bool gone = true;
+    bool is_deleted = true;
     if (!n->run->delete_group)
         kap_emit_delete_group(n, g);
     else
-        gone = n->run->delete_group(n, n->state, n->grouped ? kap_node_find_state(n, g) : NULL, g, in);
-    if (gone)
+        is_deleted = n->run->delete_group(n, n->state, n->has_group_states ? kap_node_find_state(n, g) : NULL, g, in);
+    if (is_deleted)
         kap_node_forget_group(n, g);
 }
 
@@ -155,8 +156,8 @@ static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in
 static void deliver_progress(struct kap_node *n, const struct kap_progress *p, int in)
 {
     void *gs = NULL;
-    if (p->group && n->grouped && kap_node_has_group(n, p->group))
-        gs = state_of(n, p->group);
+    if (p->group && n->has_group_states && kap_node_has_group(n, p->group))
+        gs = get_group_state(n, p->group);
     if (n->run->progress)
         n->run->progress(n, n->state, gs, p, in);
     else
@@ -223,13 +224,13 @@ void kap_emit_barrier(struct kap_node *n, const struct kap_barrier *b)
 
 void kap_emit_progress(struct kap_node *n, const struct kap_progress *p)
 {
-    for (size_t i = 0; n->progress_wanted && i < n->nout; i++)
+    for (size_t i = 0; n->is_progress_wanted && i < n->nout; i++)
         deliver_progress(n->out[i].to, p, n->out[i].in);
 }
 
 bool kap_node_progress_wanted(const struct kap_node *n)
 {
-    return n->progress_wanted;
+    return n->is_progress_wanted;
 }
 
 void kap_stop_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
@@ -254,7 +255,7 @@ void kap_emit_batch(struct kap_node *n, const struct kap_batch *b)
     kap_emit_end(n, &b->begin);
 }
 
-static bool all_read_rings(const struct kap_node *n)
+static bool can_emit_whole_ring(const struct kap_node *n)
 {
     if (n->capture)
         return false;
@@ -264,7 +265,7 @@ static bool all_read_rings(const struct kap_node *n)
     return true;
 }
 
-static struct kap_point ring_point(const struct kap_batch_begin *b)
+static struct kap_point make_ring_point(const struct kap_batch_begin *b)
 {
     return (struct kap_point){ .db = kap_sym_empty, .rp = kap_sym_empty, .name = b->name, .group = b->group };
 }
@@ -279,7 +280,7 @@ static void deliver_ring(struct kap_out_edge *out, const struct kap_batch_begin 
     kap_counter_add(&out->count, 1);
     if (done)
         return;
-    struct kap_point p = ring_point(b);
+    struct kap_point p = make_ring_point(b);
     deliver_begin(n, b, out->in);
     for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);) {
         deliver_batch_point(n, &p, out->in);
@@ -291,64 +292,64 @@ static void deliver_ring(struct kap_out_edge *out, const struct kap_batch_begin 
 void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
                    struct kap_field_buf *scratch)
 {
-    if (all_read_rings(n)) {
+    if (can_emit_whole_ring(n)) {
         if (n->watch)
             kap_watch_emitted(n, b->group, (int64_t)ring->n);
         for (size_t i = 0; i < n->nout; i++)
             deliver_ring(&n->out[i], b, ring, scratch);
         return;
     }
-    struct kap_point p = ring_point(b);
+    struct kap_point p = make_ring_point(b);
     kap_emit_begin(n, b);
     for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);)
         kap_emit_batch_point(n, &p);
     kap_emit_end(n, b);
 }
 
-static void enter(struct kap_instance *s)
+static void begin_input(struct kap_instance *s)
 {
-    kap_counter_add(&s->moves, 1);
+    kap_counter_add(&s->activity_count, 1);
     kap_timing_begin(s, 1);
 }
 
-static void leave(struct kap_instance *s)
+static void end_input(struct kap_instance *s)
 {
     if (s->trace)
         kap_trace_leave(s->trace);
     kap_timing_end(s, 1);
-    s->entering = NULL;
+    s->input_point = NULL;
     kap_arena_reset(s->scratch);
 }
 
 void kap_instance_point(struct kap_instance *s, struct kap_node *to, const struct kap_point *p)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
-    enter(s);
+    begin_input(s);
     if (s->trace)
         kap_trace_enter(s->trace, to, p, NULL);
-    s->entering = p;
+    s->input_point = p;
     kap_counter_add(&to->collected, 1);
     deliver_point(to, p, 0);
-    leave(s);
+    end_input(s);
 }
 
 void kap_instance_batch(struct kap_instance *s, struct kap_node *to, const struct kap_batch *b)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
-    enter(s);
-    kap_counter_add(&s->moves, (int64_t)b->n); /* nodes may emit each point as a message */
+    begin_input(s);
+    kap_counter_add(&s->activity_count, (int64_t)b->n); /* nodes may emit each point as a message */
     if (s->trace)
         kap_trace_enter(s->trace, to, NULL, &b->begin);
     kap_counter_add(&to->collected, 1);
     deliver_begin(to, &b->begin, 0);
     for (size_t i = 0; i < b->n; i++) {
-        s->entering = b->points[i];
+        s->input_point = b->points[i];
         deliver_batch_point(to, b->points[i], 0);
         kap_progress_made();
     }
-    s->entering = NULL;
+    s->input_point = NULL;
     deliver_end(to, &b->begin, 0);
-    leave(s);
+    end_input(s);
 }
 
 void kap_instance_block(struct kap_instance *s, struct kap_node *to, const struct kap_block *b)
@@ -367,7 +368,7 @@ void kap_instance_block(struct kap_instance *s, struct kap_node *to, const struc
     if (kap_node_admit_group(to, g))
         kap_instance_batch(s, to, &batch);
     else
-        s->doubt_until_ns = KAP_MAX(s->doubt_until_ns, b->time_ns);
+        s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, b->time_ns);
     for (size_t i = 0; i < b->n; i++)
         b->points[i].group = NULL;
     kap_group_unref(s->groups, g);
@@ -377,60 +378,60 @@ void kap_instance_block(struct kap_instance *s, struct kap_node *to, const struc
 
 void kap_instance_barrier(struct kap_instance *s, struct kap_node *to, const struct kap_barrier *b)
 {
-    enter(s);
+    begin_input(s);
     deliver_barrier(to, b, 0);
-    leave(s);
+    end_input(s);
 }
 
-static void deliver_answered(struct kap_instance *s, struct kap_node *n, int64_t time_ns)
+static void deliver_end_response(struct kap_instance *s, struct kap_node *n, int64_t time_ns)
 {
-    if (!n->run->answered)
+    if (!n->run->end_response)
         return;
-    enter(s);
-    n->run->answered(n, n->state, time_ns);
-    leave(s);
+    begin_input(s);
+    n->run->end_response(n, n->state, time_ns);
+    end_input(s);
 }
 
-void kap_instance_answered(struct kap_instance *s, struct kap_node *query, int64_t time_ns)
+void kap_instance_end_response(struct kap_instance *s, struct kap_node *query, int64_t time_ns)
 {
-    kap_counter_add(&query->answers, 1);
-    deliver_answered(s, query, time_ns);
+    kap_counter_add(&query->responses, 1);
+    deliver_end_response(s, query, time_ns);
     for (size_t i = 0; i < query->nout; i++)
-        deliver_answered(s, query->out[i].to, time_ns);
-    s->doubt_until_ns = 0;
+        deliver_end_response(s, query->out[i].to, time_ns);
+    s->incomplete_until_ns = 0;
 }
 
 void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const struct kap_progress *p)
 {
-    enter(s);
+    begin_input(s);
     kap_emit_progress(from, p);
-    leave(s);
+    end_input(s);
 }
 
 void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
 {
-    enter(s);
+    begin_input(s);
     kap_group_ref(g); /* the last node that closes the group must not free it while others use it */
     deliver_delete_group(to, g, 0);
     kap_group_unref(s->groups, g);
-    leave(s);
+    end_input(s);
 }
 
 void kap_instance_end_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
 {
-    enter(s);
+    begin_input(s);
     kap_group_ref(g);
     for (size_t in = 0; in < KAP_MAX(to->gn->nparents, 1) && kap_node_has_group(to, g); in++)
         deliver_delete_group(to, g, (int)in);
     kap_group_unref(s->groups, g);
-    leave(s);
+    end_input(s);
 }
 
 static void finish_node(struct kap_node *n, int in)
 {
     if (n->run->finish)
         n->run->finish(n, n->state, in);
-    if (++n->finished < n->gn->nparents)
+    if (++n->finished_parents < n->gn->nparents)
         return;
     for (size_t i = 0; i < n->nout; i++)
         finish_node(n->out[i].to, n->out[i].in);
@@ -441,13 +442,13 @@ void kap_instance_finish(struct kap_instance *s)
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].gn->nparents == 0)
             finish_node(&s->nodes[i], 0);
-    leave(s);
+    end_input(s);
 }
 
-void kap_instance_settle(struct kap_instance *s)
+void kap_instance_drain(struct kap_instance *s)
 {
     for (size_t i = 0; i < s->n; i++) /* parents before children */
-        if (s->nodes[i].run->settle)
-            s->nodes[i].run->settle(&s->nodes[i], s->nodes[i].state);
-    leave(s);
+        if (s->nodes[i].run->drain)
+            s->nodes[i].run->drain(&s->nodes[i], s->nodes[i].state);
+    end_input(s);
 }

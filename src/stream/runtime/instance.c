@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-static int timer_cmp(const void *a, const void *b)
+static int compare_timers(const void *a, const void *b)
 {
     const struct kap_node_timer *x = (const struct kap_node_timer *)a, *y = (const struct kap_node_timer *)b;
     if (x->at_ns != y->at_ns)
@@ -12,12 +12,12 @@ static int timer_cmp(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-static void timer_moved(void *item, size_t index)
+static void set_timer_heap_index(void *item, size_t index)
 {
-    ((struct kap_node_timer *)item)->place = index;
+    ((struct kap_node_timer *)item)->heap_index = index;
 }
 
-static int parent_index(const struct kap_graph_node *child, const struct kap_graph_node *parent, int nth)
+static int find_parent_index(const struct kap_graph_node *child, const struct kap_graph_node *parent, int nth)
 {
     for (size_t i = 0; i < child->nparents; i++)
         if (child->parents[i] == parent && nth-- == 0)
@@ -26,17 +26,17 @@ static int parent_index(const struct kap_graph_node *child, const struct kap_gra
 }
 
 /* A node that is linked to the same child twice has two edges to it, with different parent indices. */
-static void connect(struct kap_instance *s, struct kap_node *n)
+static void connect_children(struct kap_instance *s, struct kap_node *n)
 {
     n->nout = (uint32_t)n->gn->nchildren;
     n->out = n->nout ? KAP_ARRAY(struct kap_out_edge, n->nout) : NULL;
     for (size_t i = 0; i < n->nout; i++) {
         const struct kap_graph_node *child = n->gn->children[i];
-        int before = 0;
+        int earlier_edges = 0;
         for (size_t k = 0; k < i; k++)
-            before += n->gn->children[k] == child;
+            earlier_edges += n->gn->children[k] == child;
         n->out[i].to = &s->nodes[child->index];
-        n->out[i].in = parent_index(child, n->gn, before);
+        n->out[i].in = find_parent_index(child, n->gn, earlier_edges);
     }
 }
 
@@ -46,26 +46,27 @@ static void init_node(struct kap_instance *s, struct kap_node *n, const struct k
     n->run = gn->type->run->variant ? gn->type->run->variant(gn) : gn->type->run;
     n->instance = s;
     n->state = n->run->state_size ? kap_calloc(1, n->run->state_size) : NULL;
-    n->progress_wanted = kap_plan(gn)->progress_wanted;
-    n->grouped = n->run->group_size || n->run->group_open || n->run->group_close;
+    n->is_progress_wanted = kap_plan(gn)->is_progress_wanted;
+    n->has_group_states = n->run->group_size || n->run->group_open || n->run->group_close;
     while (n->run->counters && n->run->counters[n->ncounters])
         n->ncounters++;
     n->counters = n->ncounters ? KAP_ARRAY(kap_counter, n->ncounters) : NULL;
     kap_node_charge(n, (int64_t)(sizeof *n + n->run->state_size));
-    connect(s, n);
+    connect_children(s, n);
 }
 
-static struct kap_instance *make(struct kap_graph *g, struct kap_str task, const struct kap_services *services)
+static struct kap_instance *allocate_instance(struct kap_graph *g, struct kap_str task,
+                                              const struct kap_services *services)
 {
     struct kap_instance *s = KAP_NEW(struct kap_instance);
     s->graph = kap_graph_ref(g);
     s->task = kap_strn(kap_strndup(task.p, task.n), task.n);
     s->services = services;
-    kap_mutex_init(&s->outside, "runtime/run:outside");
+    kap_mutex_init(&s->wake_lock, "runtime/run:outside");
     s->scratch = kap_arena_new_for(0);
     s->n = g->n;
     s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1));
-    kap_heap_init(&s->timers, timer_cmp, timer_moved);
+    kap_heap_init(&s->timers, compare_timers, set_timer_heap_index);
     return s;
 }
 
@@ -81,7 +82,7 @@ static enum kap_status open_nodes(struct kap_instance *s, struct kap_instance **
             kap_instance_free(s);
             return st;
         }
-        n->opened = true;
+        n->is_open = true;
     }
     kap_arena_free(s->scratch); /* with what opening took; there may be thousands of tasks that nothing comes for */
     s->scratch = kap_arena_new_for(0);
@@ -97,7 +98,7 @@ enum kap_status kap_instance_new(struct kap_graph *g, struct kap_str task, const
             return kap_fail(err, KAP_EINTERNAL, "node %s cannot run", g->nodes[i]->name);
     kap_graph_settle(g);
     kap_plan_make(g);
-    struct kap_instance *s = make(g, task, services);
+    struct kap_instance *s = allocate_instance(g, task, services);
     s->groups = kap_groups_new();
     return open_nodes(s, ret, err);
 }
@@ -105,14 +106,14 @@ enum kap_status kap_instance_new(struct kap_graph *g, struct kap_str task, const
 static void close_groups(struct kap_node *n)
 {
     for (uint32_t i = 0; i < n->norder; i++)
-        if (n->order[i])
-            kap_node_forget_group(n, kap_node_at(n, i)->group);
+        if (n->group_order[i])
+            kap_node_forget_group(n, kap_node_group_at(n, i)->group);
 }
 
 static void close_node(struct kap_node *n)
 {
     kap_watch_free(n);
-    if (n->opened && n->run->close)
+    if (n->is_open && n->run->close)
         n->run->close(n, n->state); /* it may still add reasons */
     for (size_t i = 0; n->reasons && i < KAP_REASONS_ALL; i++)
         kap_free(n->reasons[i].text);
@@ -124,7 +125,7 @@ static void close_node(struct kap_node *n)
     kap_map_free(n->timers);
     kap_free((void *)n->by_index);
     kap_free(n->silences);
-    kap_free(n->order);
+    kap_free(n->group_order);
     kap_free(n->out);
     kap_free(n->counters);
     kap_free(n->state);
@@ -140,7 +141,7 @@ void kap_instance_free(struct kap_instance *s)
     s->trace = NULL;
     for (size_t i = s->n; i-- > 0;)
         close_groups(&s->nodes[i]);
-    s->timers_moved = NULL;
+    s->on_timers_changed = NULL;
     for (size_t i = s->n; i-- > 0;)
         close_node(&s->nodes[i]);
     kap_heap_done(&s->timers);
@@ -149,12 +150,12 @@ void kap_instance_free(struct kap_instance *s)
     kap_groups_free(s->groups);
     kap_free(s->failure);
     kap_graph_unref(s->graph);
-    kap_mutex_destroy(&s->outside);
+    kap_mutex_destroy(&s->wake_lock);
     kap_free((void *)(uintptr_t)s->task.p);
     kap_free(s);
 }
 
-struct kap_node *kap_instance_node(struct kap_instance *s, const char *name)
+struct kap_node *kap_instance_find_node(struct kap_instance *s, const char *name)
 {
     for (size_t i = 0; i < s->n; i++)
         if (strcmp(s->nodes[i].gn->name, name) == 0)
@@ -174,8 +175,8 @@ static void add_collected(const struct kap_instance *s, int64_t *ret)
 }
 
 /* Its counters and edges stand at the ends that are given, which move on. */
-static void read_stats(const struct kap_node *n, int64_t collected, int64_t **counters, struct kap_edge_stats **edges,
-                       struct kap_node_stats *ret)
+static void read_node_stats(const struct kap_node *n, int64_t collected, int64_t **counters,
+                            struct kap_edge_stats **edges, struct kap_node_stats *ret)
 {
     *ret = (struct kap_node_stats){
         .node = n->gn,
@@ -185,7 +186,7 @@ static void read_stats(const struct kap_node *n, int64_t collected, int64_t **co
         .bytes = kap_counter_get(&n->bytes),
         .cpu_ns = kap_counter_get(&n->cpu_ns),
         .avg_exec_time_ns = kap_counter_get(&n->avg_exec_ns),
-        .answers = kap_counter_get(&n->answers),
+        .responses = kap_counter_get(&n->responses),
         .counter_names = n->run->counters,
         .ncounters = n->ncounters,
         .counters = *counters,
@@ -218,7 +219,7 @@ void kap_instance_stats(const struct kap_instance *s, struct kap_task_stats *ret
     *ret = (struct kap_task_stats){ .n = s->n, .nodes = nodes, .silent_groups = kap_counter_get(&s->silent_groups) };
     add_collected(s, collected);
     for (size_t i = 0; i < s->n; i++) {
-        read_stats(&s->nodes[i], collected[i], &counters, &edges, &nodes[i]);
+        read_node_stats(&s->nodes[i], collected[i], &counters, &edges, &nodes[i]);
         ret->bytes += ret->nodes[i].bytes;
         ret->cpu_ns += ret->nodes[i].cpu_ns;
     }

@@ -10,7 +10,7 @@
 #include <assert.h>
 
 enum { DESTINATION_THREADS = 16 };
-#define LAST_JOB_NS (2 * KAP_S) /* The stop of a task waits until the job in progress is this old. */
+#define HALT_WAIT_NS (2 * KAP_S) /* The stop of a task waits until the job in progress is this old. */
 
 struct destination {
     struct kap_jobs *first, *last; /* that wait for a thread */
@@ -20,7 +20,7 @@ struct destination {
 
 struct kap_jobs {
     struct kap_node *node; /* NULL: it has closed */
-    struct destination *to;
+    struct destination *destination;
     struct kap_jobs *next;
     struct kap_node_job *first, *last; /* that have not begun */
     int64_t began_ns;                  /* of the job in progress; 0: there is none */
@@ -59,7 +59,7 @@ static void free_unused_destination(struct destination *to)
 
 static void free_queue(struct kap_jobs *q)
 {
-    struct destination *to = q->to;
+    struct destination *to = q->destination;
     kap_free(q);
     to->queues--;
 }
@@ -67,8 +67,8 @@ static void free_queue(struct kap_jobs *q)
 static void append_queue(struct kap_jobs *q)
 {
     q->next = NULL;
-    *(q->to->first ? &q->to->last->next : &q->to->first) = q;
-    q->to->last = q;
+    *(q->destination->first ? &q->destination->last->next : &q->destination->first) = q;
+    q->destination->last = q;
 }
 
 static bool has_work(const struct kap_jobs *q)
@@ -142,13 +142,13 @@ struct kap_jobs *kap_jobs_new(struct kap_node *n, struct kap_str destination)
     kap_lock(&lock);
     if (!destinations)
         destinations = kap_map_new();
-    q->to = kap_map_get(destinations, kap_str(name));
-    if (!q->to) {
-        q->to = KAP_NEW(struct destination);
-        q->to->name = KAP_STEAL(name);
-        kap_map_put(destinations, kap_str(q->to->name), q->to);
+    q->destination = kap_map_get(destinations, kap_str(name));
+    if (!q->destination) {
+        q->destination = KAP_NEW(struct destination);
+        q->destination->name = KAP_STEAL(name);
+        kap_map_put(destinations, kap_str(q->destination->name), q->destination);
     }
-    q->to->queues++;
+    q->destination->queues++;
     kap_unlock(&lock);
     return q;
 }
@@ -159,7 +159,7 @@ void kap_jobs_free(struct kap_jobs *q)
         return;
     kap_jobs_report_failure(q, NULL);
     kap_lock(&lock);
-    struct destination *to = q->to;
+    struct destination *to = q->destination;
     struct kap_node_job *job = KAP_STEAL(q->first);
     q->node = NULL;
     q->cancel = true;
@@ -176,11 +176,12 @@ void kap_jobs_free(struct kap_jobs *q)
 /* Under the lock. False: the destination has no thread, and none can be started. */
 static bool activate_queue(struct kap_jobs *q)
 {
-    if (q->to->threads < DESTINATION_THREADS && kap_run_in_background("task request", serve_destination, q->to)) {
-        q->to->threads++;
+    if (q->destination->threads < DESTINATION_THREADS &&
+        kap_run_in_background("task request", serve_destination, q->destination)) {
+        q->destination->threads++;
         all_threads++;
     }
-    q->is_active = q->to->threads > 0;
+    q->is_active = q->destination->threads > 0;
     if (q->is_active)
         append_queue(q);
     return q->is_active;
@@ -208,15 +209,15 @@ void kap_jobs_report_failure(struct kap_jobs *q, const char *why)
     if (!q->node->instance->is_live || (!why && !q->is_failing))
         return;
     kap_lock(&lock);
-    q->to->failing -= q->is_failing;
+    q->destination->failing -= q->is_failing;
     q->is_failing = why != NULL;
-    q->to->failing += q->is_failing;
+    q->destination->failing += q->is_failing;
     if (why)
-        kap_problem_raise(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->to->name), "requests of task %.*s%s to %s fail: %s",
-                          KAP_STR_ARG(kap_node_task(q->node)), q->to->failing > 1 ? " and others" : "", q->to->name,
-                          why);
-    else if (q->to->failing == 0)
-        kap_problem_end(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->to->name));
+        kap_problem_raise(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->destination->name),
+                          "requests of task %.*s%s to %s fail: %s", KAP_STR_ARG(kap_node_task(q->node)),
+                          q->destination->failing > 1 ? " and others" : "", q->destination->name, why);
+    else if (q->destination->failing == 0)
+        kap_problem_end(KAP_PROBLEM_REQUESTS_FAIL, kap_str(q->destination->name));
     kap_unlock(&lock);
 }
 
@@ -233,7 +234,7 @@ void kap_jobs_halt(struct kap_jobs *q)
 {
     kap_lock(&lock);
     q->is_halted = true;
-    while (q->began_ns && wait_for_change(q->began_ns + LAST_JOB_NS))
+    while (q->began_ns && wait_for_change(q->began_ns + HALT_WAIT_NS))
         continue;
     kap_unlock(&lock);
 }

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#define NOT_FILLED (-1) /* points of the past do not come to the node */
+#define NOT_BACKFILLED (-1) /* points of the past do not come to the node */
 
 /* sigma() depends on all values that came before. So many give it a usable mean and deviation. */
 #define SIGMA_NS (3600 * INT64_C(1000000000))
@@ -19,34 +19,34 @@ static int64_t add_ns(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
-static int64_t times_ns(int64_t n, int64_t ns)
+static int64_t multiply_ns(int64_t n, int64_t ns)
 {
     int64_t product;
     return __builtin_mul_overflow(n, ns, &product) ? INT64_MAX : product;
 }
 
 /* The longest reach of the nodes above, and the time between two messages that come from them. */
-static int64_t from_parents(const struct kap_graph_node *node, const int64_t *reaches, bool all_run,
-                            int64_t *interval_ns)
+static int64_t find_parents_lookback(const struct kap_graph_node *node, const int64_t *lookbacks, bool all_run,
+                                     int64_t *interval_ns)
 {
-    int64_t ns = node->nparents ? NOT_FILLED : 0;
+    int64_t ns = node->nparents ? NOT_BACKFILLED : 0;
     for (size_t i = 0; i < node->nparents; i++) {
         const struct kap_graph_node *parent = node->parents[i];
-        const enum kap_on_past does = parent->type->run ? parent->type->run->on_past : KAP_PAST_STOPS;
-        if (all_run || does != KAP_PAST_STOPS)
-            ns = KAP_MAX(ns, reaches[parent->index]);
+        const enum kap_on_past on_past = parent->type->run ? parent->type->run->on_past : KAP_PAST_STOPS;
+        if (all_run || on_past != KAP_PAST_STOPS)
+            ns = KAP_MAX(ns, lookbacks[parent->index]);
         *interval_ns = KAP_MAX(*interval_ns, kap_plan(parent)->interval_ns);
     }
     return ns;
 }
 
-struct functions {
+struct used_functions {
     bool has_sigma, has_state, reads_outside;
 };
 
 static void find_functions(void *functions, const struct kap_expr *e)
 {
-    struct functions *found = functions;
+    struct used_functions *found = functions;
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return;
     const struct kap_lambda_fn *fn = e->kind == KAP_EXPR_CALL ? kap_lambda_fn_find(e->name) : NULL;
@@ -60,22 +60,22 @@ static void find_functions(void *functions, const struct kap_expr *e)
 }
 
 /* Most nodes reset their expressions at each batch; those that learn do not. */
-static struct functions lasting_functions(const struct kap_graph_node *node)
+static struct used_functions find_lasting_functions(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
-    struct functions found = { 0 };
+    struct used_functions found = { 0 };
     if (run->expressions && (run->learn || node->parents[0]->edge == KAP_EDGE_STREAM))
         run->expressions(node, find_functions, &found);
     return found;
 }
 
-static struct kap_node_lookback own_reach(const struct kap_graph_node *node)
+static struct kap_node_lookback find_own_lookback(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
     struct kap_node_lookback own = { 0 };
-    if (run->reach)
-        run->reach(node, &own);
-    if (lasting_functions(node).has_sigma) {
+    if (run->lookback)
+        run->lookback(node, &own);
+    if (find_lasting_functions(node).has_sigma) {
         own.ns = KAP_MAX(own.ns, SIGMA_NS);
         own.points = KAP_MAX(own.points, SIGMA_POINTS);
     }
@@ -83,61 +83,63 @@ static struct kap_node_lookback own_reach(const struct kap_graph_node *node)
 }
 
 static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, const bool *kept,
-                     int64_t *reaches, struct kap_graph_lookback *all)
+                     int64_t *lookbacks, struct kap_graph_lookback *all)
 {
-    int64_t *ns = &reaches[node->index], between_ns = 0;
-    *ns = from_parents(node, reaches, all_run, &between_ns);
+    int64_t *ns = &lookbacks[node->index], between_ns = 0;
+    *ns = find_parents_lookback(node, lookbacks, all_run, &between_ns);
     all->interval_ns = KAP_MAX(all->interval_ns, kap_plan(node)->interval_ns);
-    if (*ns == NOT_FILLED || !node->type->run)
+    if (*ns == NOT_BACKFILLED || !node->type->run)
         return;
-    const struct kap_node_lookback own = own_reach(node);
+    const struct kap_node_lookback own = find_own_lookback(node);
     if (own.after)
-        *ns = KAP_MAX(*ns, reaches[own.after->index]);
+        *ns = KAP_MAX(*ns, lookbacks[own.after->index]);
     all->counts_points |= own.points > 0 && between_ns < interval_ns;
-    if (own.unlimited && !all->unlimited)
-        all->unlimited = node;
-    *ns = add_ns(*ns, add_ns(own.ns, times_ns(own.points, KAP_MAX(between_ns, interval_ns))));
-    const bool holds_past = own.ns || own.points || node->nparents > 1; /* a join holds what a shift has moved ahead */
-    if (!kept || (holds_past && !kept[node->index]))
+    if (own.is_unlimited && !all->unlimited_node)
+        all->unlimited_node = node;
+    *ns = add_ns(*ns, add_ns(own.ns, multiply_ns(own.points, KAP_MAX(between_ns, interval_ns))));
+    const bool keeps_past_points = own.ns || own.points ||
+                                   node->nparents > 1; /* a join holds what a shift has moved ahead */
+    if (!kept || (keeps_past_points && !kept[node->index]))
         all->ns = KAP_MAX(all->ns, *ns);
 }
 
 /* Two passes, as kap_node_lookback.after may be sorted behind the node that names it. */
-static struct kap_graph_lookback reach_of(struct kap_graph *g, int64_t interval_ns, bool all_run, const bool *kept)
+static struct kap_graph_lookback compute_lookback(struct kap_graph *g, int64_t interval_ns, bool all_run,
+                                                  const bool *kept)
 {
     struct kap_graph_lookback all = { 0 };
     kap_plan_make(g);
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
-    KAP_AUTO_FREE int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
+    KAP_AUTO_FREE int64_t *lookbacks = KAP_ARRAY(int64_t, g->n + 1);
     for (size_t i = 0; i < 2 * g->n; i++)
-        add_node(sorted[i % g->n], interval_ns, all_run, kept, reaches, &all);
+        add_node(sorted[i % g->n], interval_ns, all_run, kept, lookbacks, &all);
     return all;
 }
 
 struct kap_graph_lookback kap_graph_lookback(struct kap_graph *g, int64_t interval_ns)
 {
-    return reach_of(g, interval_ns, false, NULL);
+    return compute_lookback(g, interval_ns, false, NULL);
 }
 
 struct kap_graph_lookback kap_graph_lookback_lost(struct kap_graph *g, int64_t interval_ns, const bool *kept)
 {
-    return reach_of(g, interval_ns, false, kept);
+    return compute_lookback(g, interval_ns, false, kept);
 }
 
 struct kap_graph_lookback kap_graph_lookback_all(struct kap_graph *g, int64_t interval_ns)
 {
-    return reach_of(g, interval_ns, true, NULL);
+    return compute_lookback(g, interval_ns, true, NULL);
 }
 
 bool kap_graph_is_replayable(struct kap_graph *g)
 {
-    struct functions found = { 0 };
+    struct used_functions found = { 0 };
     kap_plan_make(g);
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *node = g->nodes[i];
         const struct kap_node_run *run = node->type->run;
-        if (!run || kap_plan(node)->waits || strcmp(node->type->kind, "sideload") == 0 ||
-            !(run->on_past == KAP_PAST_RUNS || run->recovers || run->is_idempotent))
+        if (!run || kap_plan(node)->emits_async || strcmp(node->type->kind, "sideload") == 0 ||
+            !(run->on_past == KAP_PAST_RUNS || run->runs_in_recovery || run->is_idempotent))
             return false;
         if (run->expressions)
             run->expressions(node, find_functions, &found);
@@ -152,10 +154,11 @@ bool kap_graph_depends_on_past(const struct kap_graph *g)
             continue;
         if (g->nodes[i]->nparents > 1) /* It holds the messages of the parent that is ahead. */
             return true;
-        const struct kap_node_lookback own = own_reach(g->nodes[i]);
-        if (own.asks_for_checkpoints)
+        const struct kap_node_lookback own = find_own_lookback(g->nodes[i]);
+        if (own.requests_checkpoints)
             continue;
-        if (own.ns || own.points || own.unlimited || own.has_history || lasting_functions(g->nodes[i]).has_state)
+        if (own.ns || own.points || own.is_unlimited || own.has_history ||
+            find_lasting_functions(g->nodes[i]).has_state)
             return true;
     }
     return false;
@@ -172,8 +175,8 @@ struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *no
         struct kap_node_lookback own = { 0 };
         if (!n->type->run || n->type->run->moves_times)
             continue;
-        if (n->type->run->reach && !(kept && kept[n->index]))
-            n->type->run->reach(n, &own);
+        if (n->type->run->lookback && !(kept && kept[n->index]))
+            n->type->run->lookback(n, &own);
         const int64_t ns = add_ns(partial[n->index].ns, own.partial_ns);
         const int64_t results = KAP_MAX(partial[n->index].results, own.partial_results);
         for (size_t k = 0; k < n->nchildren; k++) {
@@ -186,23 +189,23 @@ struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *no
 
 /* --- constants in conditions --- */
 
-struct comparing {
+struct threshold_search {
     struct kap_str field;
-    double most;
+    double largest;
 };
 
 /* NAN: it is no constant. */
-static double constant(const struct kap_expr *e)
+static double evaluate_constant(const struct kap_expr *e)
 {
     if (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_FLOAT)
         return e->value.f;
     if (e->kind == KAP_EXPR_LITERAL)
         return e->value.type == KAP_INT || e->value.type == KAP_DURATION ? (double)e->value.i : NAN;
     if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
-        return constant(e->args[0]);
+        return evaluate_constant(e->args[0]);
     if (e->kind != KAP_EXPR_BINARY)
         return NAN;
-    const double a = constant(e->left), b = isnan(a) ? NAN : constant(e->right);
+    const double a = evaluate_constant(e->left), b = isnan(a) ? NAN : evaluate_constant(e->right);
     switch (e->op) {
     case KAP_OP_ADD: return a + b;
     case KAP_OP_SUB: return a - b;
@@ -213,37 +216,37 @@ static double constant(const struct kap_expr *e)
 }
 
 /* What the field is multiplied with in the expression; NAN: that is something else. A join puts a prefix before names. */
-static double factor(const struct kap_expr *e, struct kap_str field)
+static double find_factor(const struct kap_expr *e, struct kap_str field)
 {
     if (e->kind == KAP_EXPR_REFERENCE)
         return kap_str_has_suffix(e->name, field) ? 1 : NAN;
     if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
-        return factor(e->args[0], field);
+        return find_factor(e->args[0], field);
     if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_MUL && e->op != KAP_OP_DIV))
         return NAN;
-    const double by = constant(e->right);
-    return by > 0 ? factor(e->left, field) * (e->op == KAP_OP_MUL ? by : 1 / by) : NAN;
+    const double by = evaluate_constant(e->right);
+    return by > 0 ? find_factor(e->left, field) * (e->op == KAP_OP_MUL ? by : 1 / by) : NAN;
 }
 
-static void find_compared(void *ctx, const struct kap_expr *e)
+static void find_thresholds(void *ctx, const struct kap_expr *e)
 {
-    struct comparing *c = ctx;
+    struct threshold_search *c = ctx;
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return;
     if (e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_GE) {
-        c->most = fmax(c->most, constant(e->right) / factor(e->left, c->field));
-        c->most = fmax(c->most, constant(e->left) / factor(e->right, c->field));
+        c->largest = fmax(c->largest, evaluate_constant(e->right) / find_factor(e->left, c->field));
+        c->largest = fmax(c->largest, evaluate_constant(e->left) / find_factor(e->right, c->field));
     }
-    find_compared(c, e->left);
-    find_compared(c, e->right);
+    find_thresholds(c, e->left);
+    find_thresholds(c, e->right);
     for (size_t i = 0; i < e->nargs; i++)
-        find_compared(c, e->args[i]);
+        find_thresholds(c, e->args[i]);
 }
 
-double kap_lookback_compared(const struct kap_graph_node *node, struct kap_str field)
+double kap_lookback_find_threshold(const struct kap_graph_node *node, struct kap_str field)
 {
     const struct kap_graph *g = node->graph;
-    struct comparing c = { field, 0 };
+    struct threshold_search c = { field, 0 };
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
     KAP_AUTO_FREE bool *is_below = KAP_ARRAY(bool, g->n + 1);
     for (size_t i = 0; i < g->n; i++) {
@@ -251,7 +254,7 @@ double kap_lookback_compared(const struct kap_graph_node *node, struct kap_str f
         for (size_t k = 0; k < n->nparents; k++)
             is_below[n->index] |= n->parents[k] == node || is_below[n->parents[k]->index];
         if (is_below[n->index] && n->type->run && n->type->run->expressions)
-            n->type->run->expressions(n, find_compared, &c);
+            n->type->run->expressions(n, find_thresholds, &c);
     }
-    return c.most;
+    return c.largest;
 }

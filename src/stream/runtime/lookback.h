@@ -1,5 +1,5 @@
 /* How much of the past the state of a stream task depends on: what has to be read to fill it. Each type of node says what
- * its own state needs (kap_node_run.reach). Along a path through the graph it adds up: the mean of ten windows of a minute
+ * its own state needs (kap_node_run.lookback). Along a path through the graph it adds up: the mean of ten windows of a minute
  * needs eleven minutes.
  * Ownership: borrows the graph. Threads: any. */
 #ifndef KAP_STREAM_RUNTIME_LOOKBACK_H
@@ -8,10 +8,11 @@
 #include "stream/runtime/node.h"
 
 struct kap_graph_lookback {
-    int64_t ns;                             /* 0: nothing of the past is needed */
-    int64_t interval_ns;                    /* the longest time between two messages of a node */
-    bool counts_points;                     /* it depends on the time between two points */
-    const struct kap_graph_node *unlimited; /* a node whose state depends on all points that ever came; NULL: none */
+    int64_t ns;          /* 0: nothing of the past is needed */
+    int64_t interval_ns; /* the longest time between two messages of a node */
+    bool counts_points;  /* it depends on the time between two points */
+    const struct kap_graph_node
+        *unlimited_node; /* a node whose state depends on all points that ever came; NULL: none */
 };
 
 /* `interval_ns`: the time between two points of a series. */
@@ -34,6 +35,6 @@ struct kap_partial_lookback {
 struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *node, const bool *kept);
 
 /* The largest constant with which nodes below compare the field; 0: there is none. */
-double kap_lookback_compared(const struct kap_graph_node *node, struct kap_str field);
+double kap_lookback_find_threshold(const struct kap_graph_node *node, struct kap_str field);
 
 #endif

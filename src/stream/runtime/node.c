@@ -37,9 +37,9 @@ bool kap_node_is_replaying(const struct kap_node *n)
     return n->instance->recovery != KAP_RECOVERY_NONE;
 }
 
-bool kap_node_recovers(const struct kap_node *n)
+bool kap_node_is_recovering(const struct kap_node *n)
 {
-    return kap_node_is_replaying(n) || n->instance->overlaps;
+    return kap_node_is_replaying(n) || n->instance->overlaps_replicas;
 }
 
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns)
@@ -125,16 +125,16 @@ static size_t group_state_bytes(const struct kap_node *n)
 }
 
 /* Closes the holes that forgotten groups left, once they are the larger part. */
-static void pack_order(struct kap_node *n)
+static void compact_group_order(struct kap_node *n)
 {
     if (n->holes < 16 || n->holes * 2 < n->norder || n->instance->saving)
         return;
     uint32_t to = 0;
     for (uint32_t i = 0; i < n->norder; i++) {
-        if (!n->order[i])
+        if (!n->group_order[i])
             continue;
-        n->order[to] = n->order[i];
-        kap_node_at(n, to)->order = to;
+        n->group_order[to] = n->group_order[i];
+        kap_node_group_at(n, to)->order_index = to;
         to++;
     }
     n->norder = to;
@@ -152,22 +152,22 @@ static bool ends_groups(const struct kap_graph_node *node)
 }
 
 /* Each node is looked at once, however many ways lead to it. */
-static bool above_has_group(struct kap_instance *s, const struct kap_graph_node *node, const struct kap_group *g)
+static bool has_group_at_or_above(struct kap_instance *s, const struct kap_graph_node *node, const struct kap_group *g)
 {
     struct kap_node *n = &s->nodes[node->index];
-    if (n->search == s->searches)
+    if (n->last_search == s->search_count)
         return false;
-    n->search = s->searches;
+    n->last_search = s->search_count;
     bool has = kap_node_has_group(n, g);
     for (size_t i = 0; i < node->nparents && !has && !ends_groups(node); i++)
-        has = above_has_group(s, node->parents[i], g);
+        has = has_group_at_or_above(s, node->parents[i], g);
     return has;
 }
 
 bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_node *parent, const struct kap_group *g)
 {
-    n->instance->searches++;
-    return above_has_group(n->instance, parent, g);
+    n->instance->search_count++;
+    return has_group_at_or_above(n->instance, parent, g);
 }
 
 void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g)
@@ -185,7 +185,7 @@ const void *kap_node_find_state_above(const struct kap_node *n, const struct kap
 
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
 {
-    if (!n->grouped)
+    if (!n->has_group_states)
         return NULL;
     if (g->index >= n->nby_index) {
         uint32_t cap = n->nby_index;
@@ -196,13 +196,13 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
     }
     struct kap_group_state *gs = n->by_index[g->index];
     if (!gs) {
-        pack_order(n);
+        compact_group_order(n);
         gs = kap_small_calloc(group_state_bytes(n));
         gs->group = kap_group_ref(g);
-        gs->order = n->norder;
-        gs->saved = n->instance->saves;
-        KAP_GROW(n->order, n->cap_order, n->norder + 1);
-        n->order[n->norder++] = g->index + 1;
+        gs->order_index = n->norder;
+        gs->last_save = n->instance->save_count;
+        KAP_GROW(n->group_order, n->cap_order, n->norder + 1);
+        n->group_order[n->norder++] = g->index + 1;
         n->by_index[g->index] = gs;
         kap_counter_add(&n->cardinality, 1);
         kap_node_charge(n, (int64_t)group_state_bytes(n));
@@ -225,7 +225,7 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g)
     if (n->run->group_close)
         n->run->group_close(n, n->state, n->run->group_size ? gs->data : NULL, g);
     n->by_index[g->index] = NULL;
-    n->order[gs->order] = 0;
+    n->group_order[gs->order_index] = 0;
     n->holes++;
     kap_counter_add(&n->cardinality, -1);
     kap_node_charge(n, -(int64_t)group_state_bytes(n));
@@ -235,11 +235,11 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g)
 
 bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, void **gs)
 {
-    while (*i < n->norder && !n->order[*i])
+    while (*i < n->norder && !n->group_order[*i])
         (*i)++;
     if (*i >= n->norder)
         return false;
-    struct kap_group_state *s = kap_node_at(n, (*i)++);
+    struct kap_group_state *s = kap_node_group_at(n, (*i)++);
     if (g)
         *g = s->group;
     if (gs)
@@ -247,7 +247,7 @@ bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, 
     return true;
 }
 
-static struct kap_node_reason *reason_of(struct kap_node *n, size_t list, const char *fmt)
+static struct kap_node_reason *get_reason(struct kap_node *n, size_t list, const char *fmt)
 {
     if (!n->reasons)
         n->reasons = KAP_ARRAY(struct kap_node_reason, KAP_REASONS_ALL);
@@ -263,7 +263,7 @@ static struct kap_node_reason *reason_of(struct kap_node *n, size_t list, const 
 
 static void note_points(struct kap_node *n, size_t list, size_t points, const char *why)
 {
-    struct kap_node_reason *reason = reason_of(n, list, why);
+    struct kap_node_reason *reason = get_reason(n, list, why);
     reason->count += (int64_t)points;
     if (!reason->text)
         reason->text = kap_strdup(why);
@@ -281,11 +281,11 @@ void kap_node_note_late(struct kap_node *n, const char *why)
 }
 
 /* The point that is being worked off, as a line that could be written again; a long one is cut. */
-static void point_text(const struct kap_instance *s, struct kap_buf *b)
+static void format_input_point(const struct kap_instance *s, struct kap_buf *b)
 {
-    if (!s->entering)
+    if (!s->input_point)
         return;
-    kap_line_write(b, s->entering, 1);
+    kap_line_write(b, s->input_point, 1);
     if (b->n && b->p[b->n - 1] == '\n')
         b->n--;
     if (b->n > POINT_SHOWN_BYTES) {
@@ -296,14 +296,15 @@ static void point_text(const struct kap_instance *s, struct kap_buf *b)
 
 void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
 {
-    int64_t missed = 0;
+    int64_t not_logged = 0;
     kap_counter_add(&n->errors, 1);
-    struct kap_node_reason *reason = reason_of(n, KAP_REASONS_ERRORS, fmt);
+    struct kap_node_reason *reason = get_reason(n, KAP_REASONS_ERRORS, fmt);
     reason->count++;
-    const bool told = !n->gn->quiet && !n->instance->silent && !kap_node_recovers(n) &&
-                      kap_log_enabled(KAP_LOG_ERROR) && kap_log_may(&n->told, kap_node_now(n), &missed);
-    const bool traced = n->instance->trace != NULL;
-    if (reason->text && !told && !traced) /* one text of a kind is enough, they cost more than all else here */
+    const bool should_log = !n->gn->quiet && !n->instance->hides_errors && !kap_node_is_recovering(n) &&
+                            kap_log_enabled(KAP_LOG_ERROR) &&
+                            kap_log_limit_allows(&n->error_log_limit, kap_node_now(n), &not_logged);
+    const bool is_traced = n->instance->trace != NULL;
+    if (reason->text && !should_log && !is_traced) /* one text of a kind is enough, they cost more than all else here */
         return;
     char text[512];
     va_list ap;
@@ -312,12 +313,12 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     va_end(ap);
     kap_free(reason->text);
     reason->text = kap_strdup(text);
-    if (traced)
+    if (is_traced)
         kap_trace_error(n->instance->trace, n, text);
-    if (!told)
+    if (!should_log)
         return;
     KAP_AUTO_BUF struct kap_buf point = { 0 };
-    point_text(n->instance, &point);
+    format_input_point(n->instance, &point);
     struct kap_kv kvs[8] = { kap_kv_n("task", n->instance->task), kap_kv_s("node", n->gn->name) };
     size_t k = 2;
     if (g)
@@ -325,26 +326,26 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     if (point.n)
         kvs[k++] = kap_kv_n("point", kap_buf_str(&point));
     kvs[k++] = kap_kv_s("err", text);
-    if (missed)
-        kvs[k++] = kap_kv_i("not_logged", missed);
+    if (not_logged)
+        kvs[k++] = kap_kv_i("not_logged", not_logged);
     kap_log_write(KAP_LOG_ERROR, "kapacitor", "error evaluating node", kvs);
 }
 
-void kap_node_follow(struct kap_node *n, bool on)
+void kap_node_record_causes(struct kap_node *n, bool on)
 {
-    n->instance->follows = on;
+    n->instance->records_causes = on;
 }
 
-const struct kap_message_cause *kap_node_steps(const struct kap_node *n)
+const struct kap_message_cause *kap_node_message_cause(const struct kap_node *n)
 {
-    return n->instance->steps;
+    return n->instance->cause;
 }
 
 void kap_node_fail(struct kap_node *n, const char *fmt, ...)
 {
     kap_counter_add(&n->errors, 1);
     struct kap_instance *s = n->instance;
-    if (atomic_load(&s->failed))
+    if (atomic_load(&s->has_failed))
         return;
     va_list ap;
     va_start(ap, fmt);
@@ -352,7 +353,7 @@ void kap_node_fail(struct kap_node *n, const char *fmt, ...)
     (void)kap_vfail(s->failure, KAP_ESTATE, fmt, ap);
     va_end(ap);
     (void)kap_wrap(s->failure, "%s", n->gn->name);
-    atomic_store(&s->failed, true);
+    atomic_store(&s->has_failed, true);
 }
 
 void kap_node_count(struct kap_node *n, size_t counter, int64_t add)
@@ -371,10 +372,10 @@ void kap_node_charge(struct kap_node *n, int64_t bytes)
     struct kap_instance *s = n->instance;
     kap_counter_add(&n->bytes, bytes);
     kap_counter_add(&s->bytes, bytes);
-    const int64_t held = bytes > 0 && s->budget_bytes ? kap_counter_get(&s->bytes) : 0;
-    if (held - s->budget_bytes > s->budget_bytes)
+    const int64_t retained = bytes > 0 && s->budget_bytes ? kap_counter_get(&s->bytes) : 0;
+    if (retained - s->budget_bytes > s->budget_bytes)
         kap_node_fail(n, "the task holds %lld bytes, which is more than twice its memory budget of %lld",
-                      (long long)held, (long long)s->budget_bytes);
+                      (long long)retained, (long long)s->budget_bytes);
 }
 
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g)
@@ -398,15 +399,15 @@ int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns)
     return s->find_input_lag ? s->find_input_lag(s->engine_task, until_ns) : 0;
 }
 
-static struct kap_str timer_key(const uint64_t *id)
+static struct kap_str make_timer_key(const uint64_t *id)
 {
     return kap_strn((const char *)id, sizeof *id);
 }
 
-static void report_timers_moved(struct kap_instance *s)
+static void report_timers_changed(struct kap_instance *s)
 {
-    if (s->timers_moved)
-        s->timers_moved(s, s->timers_ctx);
+    if (s->on_timers_changed)
+        s->on_timers_changed(s, s->timers_ctx);
 }
 
 void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
@@ -414,24 +415,24 @@ void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
     struct kap_instance *s = n->instance;
     if (!n->timers)
         n->timers = kap_map_new();
-    struct kap_node_timer *t = (struct kap_node_timer *)kap_map_get(n->timers, timer_key(&id));
+    struct kap_node_timer *t = (struct kap_node_timer *)kap_map_get(n->timers, make_timer_key(&id));
     if (t)
-        kap_heap_remove(&s->timers, t->place);
+        kap_heap_remove(&s->timers, t->heap_index);
     if (at_ns == 0) {
-        kap_map_del(n->timers, timer_key(&id));
+        kap_map_del(n->timers, make_timer_key(&id));
         kap_free(t);
     } else {
         if (!t) {
             t = KAP_NEW(struct kap_node_timer);
             t->node = n;
             t->id = id;
-            kap_map_put(n->timers, timer_key(&id), t);
+            kap_map_put(n->timers, make_timer_key(&id), t);
         }
         t->at_ns = at_ns;
         t->seq = ++s->timer_seq;
         kap_heap_push(&s->timers, t);
     }
-    report_timers_moved(s);
+    report_timers_changed(s);
 }
 
 int64_t kap_instance_next_timer(const struct kap_instance *s)
@@ -446,7 +447,7 @@ void kap_instance_clock_set_back(struct kap_instance *s, int64_t by_ns)
         ((struct kap_node_timer *)s->timers.items[i])->at_ns -= by_ns;
 }
 
-int64_t kap_instance_fire(struct kap_instance *s, int64_t now_ns)
+int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     const uint64_t last_seq = s->timer_seq; /* one set by a timer waits for the next call */
@@ -457,14 +458,14 @@ int64_t kap_instance_fire(struct kap_instance *s, int64_t now_ns)
         kap_heap_pop(&s->timers);
         struct kap_node *n = t->node;
         const uint64_t id = t->id;
-        kap_map_del(n->timers, timer_key(&id));
+        kap_map_del(n->timers, make_timer_key(&id));
         kap_free(t);
-        kap_counter_add(&s->moves, 1);
+        kap_counter_add(&s->activity_count, 1);
         kap_progress_made();
-        s->watched = s->recovery != KAP_RECOVERY_NONE;
+        s->uses_slow_path = s->recovery != KAP_RECOVERY_NONE;
         if (n->run->timer)
             n->run->timer(n, n->state, id, now_ns);
-        s->watched = false;
+        s->uses_slow_path = false;
         kap_arena_reset(s->scratch);
     }
     return kap_instance_next_timer(s);
@@ -475,41 +476,41 @@ int64_t kap_instance_fire(struct kap_instance *s, int64_t now_ns)
 void kap_node_wake(struct kap_node *n)
 {
     struct kap_instance *s = n->instance;
-    atomic_store(&n->woken, true);
-    kap_lock(&s->outside);
-    if (s->call_in && !s->called_in)
-        s->call_in(s->call_in_ctx);
-    s->called_in = true;
-    kap_unlock(&s->outside);
+    atomic_store(&n->is_woken, true);
+    kap_lock(&s->wake_lock);
+    if (s->request_wake && !s->is_wake_requested)
+        s->request_wake(s->wake_ctx);
+    s->is_wake_requested = true;
+    kap_unlock(&s->wake_lock);
 }
 
-bool kap_node_alone(const struct kap_node *n)
+bool kap_node_may_block(const struct kap_node *n)
 {
-    return !n->instance->call_in;
+    return !n->instance->request_wake;
 }
 
-void kap_instance_attach(struct kap_instance *s, void (*call_in)(void *ctx), void *ctx)
+void kap_instance_attach(struct kap_instance *s, void (*request_wake)(void *ctx), void *ctx)
 {
-    kap_lock(&s->outside);
+    kap_lock(&s->wake_lock);
     s->is_live = true;
-    s->call_in = call_in;
-    s->call_in_ctx = ctx;
-    if (call_in && s->called_in)
-        call_in(ctx);
-    kap_unlock(&s->outside);
+    s->request_wake = request_wake;
+    s->wake_ctx = ctx;
+    if (request_wake && s->is_wake_requested)
+        request_wake(ctx);
+    kap_unlock(&s->wake_lock);
 }
 
 void kap_instance_wake(struct kap_instance *s)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
-    kap_lock(&s->outside);
-    s->called_in = false;
-    kap_unlock(&s->outside);
-    bool moved = false;
+    kap_lock(&s->wake_lock);
+    s->is_wake_requested = false;
+    kap_unlock(&s->wake_lock);
+    bool has_changed = false;
     for (size_t i = 0; i < s->n; i++)
-        if (atomic_exchange(&s->nodes[i].woken, false) && s->nodes[i].run->wake)
-            moved = s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state) || moved;
-    if (moved)
-        kap_counter_add(&s->moves, 1);
+        if (atomic_exchange(&s->nodes[i].is_woken, false) && s->nodes[i].run->wake)
+            has_changed = s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state) || has_changed;
+    if (has_changed)
+        kap_counter_add(&s->activity_count, 1);
     kap_arena_reset(s->scratch);
 }

@@ -44,9 +44,9 @@ struct kap_explanation_values {
 
 /* How a node came to what it is working off: messages from the latest back to the one that entered. */
 struct kap_message_cause {
-    const struct kap_message_cause *before; /* NULL: that one entered */
-    const struct kap_graph_node *from;      /* the node that raised the message; NULL: none */
-    const struct kap_point *point;          /* NULL: a batch, or none of both */
+    const struct kap_message_cause *previous; /* NULL: that one entered */
+    const struct kap_graph_node *from;        /* the node that raised the message; NULL: none */
+    const struct kap_point *point;            /* NULL: a batch, or none of both */
     const struct kap_batch_begin *batch;
     const struct kap_ring *ring; /* its points, if they are stored in a ring */
 };
@@ -83,9 +83,9 @@ struct kap_node_lookback {
     int64_t points;                     /* and so many points of each group */
     int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
     int64_t partial_results;            /* or so many of them for each group */
-    bool unlimited;                     /* all points that ever came: it cannot be filled */
+    bool is_unlimited;                  /* all points that ever came: it cannot be filled */
     bool has_history;                   /* it has earlier messages in its state, and is not filled with them */
-    bool asks_for_checkpoints;          /* by kap_instance.wants_checkpoint, so it needs none after each query */
+    bool requests_checkpoints;          /* by kap_instance.needs_checkpoint, so it needs none after each query */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };
 
@@ -107,9 +107,9 @@ enum kap_on_past {
 /* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
 enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD,     /* Nodes do what enum kap_on_past says. Those with `recovers` run without output. */
+    KAP_RECOVERY_OLD,     /* Nodes do what enum kap_on_past says. Those with `runs_in_recovery` run without output. */
     KAP_RECOVERY_EARLIER, /* A task that lagged has not had these points. Alert nodes raise what stored topics lack. */
-    /* The outputs of these points may be lost. Nodes with `recovers` or `is_idempotent` make up for them. */
+    /* The outputs of these points may be lost. Nodes with `runs_in_recovery` or `is_idempotent` make up for them. */
     KAP_RECOVERY_RECENT,
     KAP_RECOVERY_MOVED, /* The same, in a cluster that has run on. Nodes with `may_repeat` run too. */
 };
@@ -160,13 +160,13 @@ struct kap_node_run {
     void (*finish)(struct kap_node *n, void *state, int in);
     /* The node or its parent queries, and has been given all batches of a successful response. `time_ns` is that of batches without a time of
      * their own. */
-    void (*answered)(struct kap_node *n, void *state, int64_t time_ns);
+    void (*end_response)(struct kap_node *n, void *state, int64_t time_ns);
     /* The task is being stopped: wait for what others still make of the messages that they were given, and emit it. What the
      * node itself holds back is not emitted: the end of a task says nothing about the data. */
-    void (*settle)(struct kap_node *n, void *state);
+    void (*drain)(struct kap_node *n, void *state);
     void (*timer)(struct kap_node *n, void *state, uint64_t id, int64_t now_ns);
     /* The watched node has emitted points of a group, alone or in a batch (0: a batch begins). */
-    void (*emitted)(struct kap_node *n, void *state, void *gs, int64_t points);
+    void (*count_emitted)(struct kap_node *n, void *state, void *gs, int64_t points);
     /* Something outside has called kap_node_wake(), once or more often. True: the task's state may have changed. */
     bool (*wake)(struct kap_node *n, void *state);
 
@@ -175,7 +175,7 @@ struct kap_node_run {
     void (*save)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
     /* Before a snapshot: a node passes on the outputs that it buffers, or begins to fetch state that lives outside. It is called
      * until it returns true, with messages in between. What the node emits meanwhile is in the snapshot. */
-    bool (*prepare)(struct kap_node *n, void *state);
+    bool (*prepare_save)(struct kap_node *n, void *state);
     enum kap_status (*load)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                             struct kap_error *err);
     /* After a change below the node: whether a snapshot with this node-wide state has what is read now. NULL: always. */
@@ -200,7 +200,7 @@ struct kap_node_run {
     /* How much older than its batch an emitted point may be; INT64_MAX: unknown. NULL: as much as incoming ones. */
     int64_t (*span_ns)(const struct kap_graph_node *node);
     /* What the node's own state needs of the past; *ret is zeroed. NULL: nothing. */
-    void (*reach)(const struct kap_graph_node *node, struct kap_node_lookback *ret);
+    void (*lookback)(const struct kap_graph_node *node, struct kap_node_lookback *ret);
     /* The time of the latest point that a group's state has, by the clock of incoming ones; INT64_MIN: none. NULL: unknown. */
     int64_t (*latest_ns)(const void *state, const void *gs);
     /* Calls fn for each lambda expression of the node. NULL: it has none. */
@@ -212,25 +212,25 @@ struct kap_node_run {
     bool omits_empty_state; /* Snapshots name it only if it has node-wide state, as release 0.3.0 would refuse them. */
     bool moves_times;       /* messages leave with other times than they had */
     enum kap_on_past on_past;
-    bool recovers;      /* it runs while its task continues from its own checkpoint, and repeats no output there */
-    bool may_repeat;    /* an output that another member has made already counts once */
-    bool is_idempotent; /* so does one that this server has made before a crash */
+    bool runs_in_recovery; /* it runs while its task continues from its own checkpoint, and repeats no output there */
+    bool may_repeat;       /* an output that another member has made already counts once */
+    bool is_idempotent;    /* so does one that this server has made before a crash */
     /* The field in which it adds the response of another system to its messages. NULL or "": there is none. */
     struct kap_str (*response_field)(const struct kap_graph_node *node);
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);
     /* True: it may emit when a timer fires or a response arrives. NULL: it does if it has `timer` or `wake`, unless it passes the past. */
-    bool (*waits)(const struct kap_graph_node *node);
+    bool (*emits_async)(const struct kap_graph_node *node);
 
     /* Adds to `c` what this node and those below read of its input (see stream/runtime/columns.h); NULL: everything. */
-    void (*needs)(const struct kap_graph_node *node, struct kap_columns *c);
+    void (*needed_columns)(const struct kap_graph_node *node, struct kap_columns *c);
     /* Members of the object that is open, see GET /explain, and what led to it. False: nothing is known. */
-    bool (*why)(struct kap_node *n, const void *state, const struct kap_explanation *q,
-                struct kap_explanation_values *values, struct kap_json *j);
+    bool (*explain)(struct kap_node *n, const void *state, const struct kap_explanation *q,
+                    struct kap_explanation_values *values, struct kap_json *j);
     /* For people who ask why nothing comes (stream/engine/explain.h). Where each message in means one out: why one was dropped,
      * "the condition was false". Where messages are kept until more come: what for, "the window is not full yet". */
-    const char *drops, *holds;
+    const char *drop_reason, *wait_reason;
     /* Extra counters shown in node-stats; ends with NULL name; values are counted with kap_node_count(). */
     const char *const *counters;
 };
@@ -245,7 +245,7 @@ bool kap_node_has_replicas(const struct kap_node *n);       /* other members may
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
 bool kap_node_is_replaying(const struct kap_node *n);       /* the present message is from the input log */
 bool kap_node_is_in_query(const struct kap_node *n);        /* the present message is from the response to a query */
-bool kap_node_recovers(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
+bool kap_node_is_recovering(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
 /* While the node is loaded: the task will get all its input since that time, and timers that are set to the past will fire
  * between the same points as they would have. */
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns);
@@ -296,17 +296,17 @@ void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
  * that `source` deletes is also deleted here. */
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source);
 /* The output of a stream node is counted when it is needed, as its points do not pass it. */
-void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source);
+void kap_node_update_watchers(struct kap_node *n, const struct kap_graph_node *source);
 
 /* Steps are taken down for nodes of tasks that ask for it, from the next message that enters on; it costs a few nanoseconds a node. */
-void kap_node_follow(struct kap_node *n, bool on);
+void kap_node_record_causes(struct kap_node *n, bool on);
 /* valid while the message is worked off; NULL: none are known */
-const struct kap_message_cause *kap_node_steps(const struct kap_node *n);
+const struct kap_message_cause *kap_node_message_cause(const struct kap_node *n);
 
 /* A run-time error: counted, logged with task, node, group (rate-limited, not when quiet); never stops other groups. */
 void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* For explain: counts points that the node leaves out by design, where kap_node_run.drops cannot see them. `why` is a constant. */
+/* For explain: counts points that the node leaves out by design, where kap_node_run.drop_reason cannot see them. `why` is a constant. */
 void kap_node_note_dropped(struct kap_node *n, size_t points, const char *why);
 /* The same for a point that came out of order and is not dropped. */
 void kap_node_note_late(struct kap_node *n, const char *why);
@@ -326,7 +326,7 @@ void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns);
 void kap_node_wake(struct kap_node *n);
 /* No other task needs this thread: it belongs to a replay or a test, or the task is being stopped. The node may
  * wait. */
-bool kap_node_alone(const struct kap_node *n);
+bool kap_node_may_block(const struct kap_node *n);
 
 /* For a group that the node has just got from kap_groups_get(). False: it is new, and the task has no memory for it. Its message is
  * then counted, and must be dropped. */

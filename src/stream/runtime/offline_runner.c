@@ -11,9 +11,9 @@
 #include <stdatomic.h>
 #include <inttypes.h>
 
-struct hook {
+struct installed_capture {
     struct kap_capture capture;
-    struct hook *next;
+    struct installed_capture *next;
 };
 
 struct source {
@@ -21,9 +21,9 @@ struct source {
     struct source *next;
 };
 
-struct looped {
+struct loopback_point {
     struct kap_point *p;
-    struct looped *next;
+    struct loopback_point *next;
 };
 
 struct kap_runner {
@@ -35,11 +35,11 @@ struct kap_runner {
     struct kap_line_parser *parser;
     struct source *sources;
     uint32_t nsources;
-    struct hook *hooks;
-    struct looped *first_looped, **last_looped;
+    struct installed_capture *captures;
+    struct loopback_point *first_loopback, **loopback_tail;
 };
 
-static int64_t runner_time(void *ctx)
+static int64_t read_simulated_clock(void *ctx)
 {
     return ((struct kap_runner *)ctx)->now_ns;
 }
@@ -105,7 +105,8 @@ static enum kap_status no_scale_check(void *ctx, const char *service, struct kap
     return KAP_OK;
 }
 
-static enum kap_status one_copy(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err)
+static enum kap_status report_one_copy(void *ctx, const struct kap_scale_target *what, int64_t *ret,
+                                       struct kap_error *err)
 {
     *ret = 1;
     return KAP_OK;
@@ -130,7 +131,7 @@ const struct kap_services kap_services_none = {
     .influxdb_write = no_influxdb_write,
     .influxdb_create = no_influxdb_create,
     .scale_check = no_scale_check,
-    .scale_get = one_copy,
+    .scale_get = report_one_copy,
     .scale_set = no_scale_set,
 };
 
@@ -139,55 +140,55 @@ const struct kap_services kap_services_none = {
 enum kap_status kap_runner_new(struct kap_graph *g, const struct kap_runner_options *opts, struct kap_runner **ret,
                                struct kap_error *err)
 {
-    struct kap_runner *rig = KAP_NEW(struct kap_runner);
-    rig->last_looped = &rig->first_looped;
-    rig->now_ns = opts->now_ns;
-    rig->clock = (struct kap_clock){ runner_time, runner_time, rig };
-    rig->services = opts->services ? *opts->services : kap_services_none;
-    if (!rig->services.clock)
-        rig->services.clock = &rig->clock;
-    rig->cache = kap_series_cache_new(1 << 20, NULL);
-    rig->parser = kap_line_parser_new();
+    struct kap_runner *runner = KAP_NEW(struct kap_runner);
+    runner->loopback_tail = &runner->first_loopback;
+    runner->now_ns = opts->now_ns;
+    runner->clock = (struct kap_clock){ read_simulated_clock, read_simulated_clock, runner };
+    runner->services = opts->services ? *opts->services : kap_services_none;
+    if (!runner->services.clock)
+        runner->services.clock = &runner->clock;
+    runner->cache = kap_series_cache_new(1 << 20, NULL);
+    runner->parser = kap_line_parser_new();
     const struct kap_str task = opts->task.n ? opts->task : KAP_STR("test");
-    const enum kap_status st = kap_instance_new(g, task, &rig->services, &rig->instance, err);
+    const enum kap_status st = kap_instance_new(g, task, &runner->services, &runner->instance, err);
     if (st != KAP_OK) {
-        kap_runner_free(rig);
+        kap_runner_free(runner);
         return st;
     }
-    rig->instance->run = opts->run.p ? opts->run : KAP_STR("");
-    *ret = rig;
+    runner->instance->run = opts->run.p ? opts->run : KAP_STR("");
+    *ret = runner;
     return KAP_OK;
 }
 
-static struct kap_point *take_looped(struct kap_runner *rig)
+static struct kap_point *pop_loopback_point(struct kap_runner *runner)
 {
-    struct looped *l = rig->first_looped;
+    struct loopback_point *l = runner->first_loopback;
     struct kap_point *p = l->p;
-    rig->first_looped = l->next;
-    if (!rig->first_looped)
-        rig->last_looped = &rig->first_looped;
+    runner->first_loopback = l->next;
+    if (!runner->first_loopback)
+        runner->loopback_tail = &runner->first_loopback;
     kap_free(l);
     return p;
 }
 
-void kap_runner_free(struct kap_runner *rig)
+void kap_runner_free(struct kap_runner *runner)
 {
-    if (!rig)
+    if (!runner)
         return;
-    while (rig->first_looped)
-        kap_point_free(kap_runner_groups(rig), take_looped(rig));
-    kap_instance_free(rig->instance);
-    kap_series_cache_free(rig->cache);
-    kap_line_parser_free(rig->parser);
-    for (struct source *s = rig->sources, *next; s; s = next) {
+    while (runner->first_loopback)
+        kap_point_free(kap_runner_groups(runner), pop_loopback_point(runner));
+    kap_instance_free(runner->instance);
+    kap_series_cache_free(runner->cache);
+    kap_line_parser_free(runner->parser);
+    for (struct source *s = runner->sources, *next; s; s = next) {
         next = s->next;
         kap_free(s);
     }
-    for (struct hook *h = rig->hooks, *next; h; h = next) {
+    for (struct installed_capture *h = runner->captures, *next; h; h = next) {
         next = h->next;
         kap_free(h);
     }
-    kap_free(rig);
+    kap_free(runner);
 }
 
 static const struct kap_node_run root_run = { 0 };
@@ -220,110 +221,112 @@ enum kap_status kap_runner_new_node(const struct kap_node_type *type, enum kap_e
     return st;
 }
 
-struct kap_node *kap_runner_node(struct kap_runner *rig, const char *name)
+struct kap_node *kap_runner_node(struct kap_runner *runner, const char *name)
 {
-    return name && *name ? kap_instance_node(rig->instance, name) : &rig->instance->nodes[0];
+    return name && *name ? kap_instance_find_node(runner->instance, name) : &runner->instance->nodes[0];
 }
 
-struct kap_groups *kap_runner_groups(struct kap_runner *rig)
+struct kap_groups *kap_runner_groups(struct kap_runner *runner)
 {
-    return rig->instance->groups;
+    return runner->instance->groups;
 }
 
-struct kap_instance *kap_runner_instance(struct kap_runner *rig)
+struct kap_instance *kap_runner_instance(struct kap_runner *runner)
 {
-    return rig->instance;
+    return runner->instance;
 }
 
 /* ---- input ---- */
 
-static const struct kap_source *source_of(struct kap_runner *rig, const char *db, const char *rp)
+static const struct kap_source *get_source(struct kap_runner *runner, const char *db, const char *rp)
 {
     const struct kap_sym *d = kap_sym_c(db), *r = kap_sym_c(rp);
-    for (struct source *s = rig->sources; s; s = s->next)
+    for (struct source *s = runner->sources; s; s = s->next)
         if (s->source.db == d && s->source.rp == r)
             return &s->source;
     struct source *s = KAP_NEW(struct source);
-    s->source = (struct kap_source){ d, r, rig->nsources++ };
-    s->next = rig->sources;
-    rig->sources = s;
+    s->source = (struct kap_source){ d, r, runner->nsources++ };
+    s->next = runner->sources;
+    runner->sources = s;
     return &s->source;
 }
 
-static enum kap_status parse(struct kap_runner *rig, const char *db, const char *rp, const char *lines,
-                             struct kap_line_batch *b, struct kap_error *err)
+static enum kap_status parse_lines(struct kap_runner *runner, const char *db, const char *rp, const char *lines,
+                                   struct kap_line_batch *b, struct kap_error *err)
 {
-    const struct kap_line_options opts = { .unit_ns = 1, .now_ns = rig->now_ns };
-    return kap_line_parse(rig->parser, rig->cache, source_of(rig, db, rp), kap_str(lines), &opts, b, err);
+    const struct kap_line_options opts = { .unit_ns = 1, .now_ns = runner->now_ns };
+    return kap_line_parse(runner->parser, runner->cache, get_source(runner, db, rp), kap_str(lines), &opts, b, err);
 }
 
-enum kap_status kap_runner_write(struct kap_runner *rig, const char *db, const char *rp, const char *lines,
+enum kap_status kap_runner_write(struct kap_runner *runner, const char *db, const char *rp, const char *lines,
                                  struct kap_error *err)
 {
     struct kap_line_batch b = { 0 };
-    const enum kap_status st = parse(rig, db, rp, lines, &b, err);
+    const enum kap_status st = parse_lines(runner, db, rp, lines, &b, err);
     for (size_t i = 0; st == KAP_OK && i < b.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&b, i, &room, &p);
-        kap_runner_point(rig, NULL, &p);
+        kap_runner_point(runner, NULL, &p);
     }
     kap_line_batch_done(&b);
     return st;
 }
 
-void kap_runner_point(struct kap_runner *rig, const char *node, const struct kap_point *p)
+void kap_runner_point(struct kap_runner *runner, const char *node, const struct kap_point *p)
 {
-    struct kap_node *to = kap_runner_node(rig, node);
+    struct kap_node *to = kap_runner_node(runner, node);
     if (p->group || to->gn->nparents == 0) {
-        kap_instance_point(rig->instance, to, p);
+        kap_instance_point(runner->instance, to, p);
         return;
     }
     const struct kap_dims none = { 0 };
     struct kap_point grouped = *p;
-    grouped.group = kap_groups_get(rig->instance->groups, &none, p->name, p->tags);
-    kap_instance_point(rig->instance, to, &grouped);
-    kap_group_unref(rig->instance->groups, grouped.group);
+    grouped.group = kap_groups_get(runner->instance->groups, &none, p->name, p->tags);
+    kap_instance_point(runner->instance, to, &grouped);
+    kap_group_unref(runner->instance->groups, grouped.group);
 }
 
-void kap_runner_loop(struct kap_runner *rig, const struct kap_point *p)
+void kap_runner_queue_loopback(struct kap_runner *runner, const struct kap_point *p)
 {
-    struct looped *l = KAP_NEW(struct looped);
+    struct loopback_point *l = KAP_NEW(struct loopback_point);
     l->p = kap_point_copy(p);
-    *rig->last_looped = l;
-    rig->last_looped = &l->next;
+    *runner->loopback_tail = l;
+    runner->loopback_tail = &l->next;
 }
 
-enum kap_status kap_runner_settle(struct kap_runner *rig, struct kap_error *err)
+enum kap_status kap_runner_flush_loopback(struct kap_runner *runner, struct kap_error *err)
 {
-    while (rig->first_looped) {
-        struct kap_point *p = take_looped(rig);
-        kap_runner_point(rig, NULL, p);
-        kap_point_free(kap_runner_groups(rig), p);
+    while (runner->first_loopback) {
+        struct kap_point *p = pop_loopback_point(runner);
+        kap_runner_point(runner, NULL, p);
+        kap_point_free(kap_runner_groups(runner), p);
     }
-    return kap_runner_failed(rig, err) ? rig->instance->failure->status : KAP_OK;
+    return kap_runner_has_failed(runner, err) ? runner->instance->failure->status : KAP_OK;
 }
 
-enum kap_status kap_runner_check(struct kap_runner *rig, struct kap_error *err)
+enum kap_status kap_runner_check(struct kap_runner *runner, struct kap_error *err)
 {
     struct kap_error why;
-    return kap_runner_settle(rig, &why) == KAP_OK ? KAP_OK : kap_fail(err, why.status, "the task failed: %s", why.msg);
+    return kap_runner_flush_loopback(runner, &why) == KAP_OK
+               ? KAP_OK
+               : kap_fail(err, why.status, "the task failed: %s", why.msg);
 }
 
-void kap_runner_batch(struct kap_runner *rig, const char *node, const struct kap_batch *b)
+void kap_runner_batch(struct kap_runner *runner, const char *node, const struct kap_batch *b)
 {
-    kap_instance_batch(rig->instance, kap_runner_node(rig, node), b);
+    kap_instance_batch(runner->instance, kap_runner_node(runner, node), b);
 }
 
-void kap_runner_block(struct kap_runner *rig, const char *node, const struct kap_block *b)
+void kap_runner_block(struct kap_runner *runner, const char *node, const struct kap_block *b)
 {
     if (b->n == 0 && kap_str_is(kap_sym_str(b->name), KAP_PROMETHEUS_END))
-        kap_runner_answered(rig, node, b->time_ns);
+        kap_runner_end_response(runner, node, b->time_ns);
     else
-        kap_instance_block(rig->instance, kap_runner_node(rig, node), b);
+        kap_instance_block(runner->instance, kap_runner_node(runner, node), b);
 }
 
-static int sym_order(const void *a, const void *b)
+static int compare_syms(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
@@ -336,21 +339,21 @@ static void parse_dims(const char *text, const struct kap_sym **names, size_t ma
         names[ret->n++] = kap_sym(kap_strn(text, n));
         text += n + (text[n] == ',');
     }
-    qsort((void *)names, ret->n, sizeof *names, sym_order);
+    qsort((void *)names, ret->n, sizeof *names, compare_syms);
 }
 
-enum kap_status kap_runner_write_batch(struct kap_runner *rig, const char *node, const char *name, int64_t time_ns,
+enum kap_status kap_runner_write_batch(struct kap_runner *runner, const char *node, const char *name, int64_t time_ns,
                                        const char *dims, const char *lines, struct kap_error *err)
 {
     const struct kap_sym *names[16];
     struct kap_dims by;
     parse_dims(dims, names, KAP_COUNT(names), &by);
     struct kap_line_batch lb = { 0 };
-    KAP_TRY(parse(rig, "", "", lines, &lb, err));
+    KAP_TRY(parse_lines(runner, "", "", lines, &lb, err));
     struct kap_batch b = { .begin = { .time_ns = time_ns, .name = kap_sym_c(name), .size_hint = (uint32_t)lb.n } };
-    struct kap_groups *gs = rig->instance->groups;
+    struct kap_groups *gs = runner->instance->groups;
     for (size_t i = 0; i < lb.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&lb, i, &room, &p);
         if (!b.begin.group)
@@ -360,63 +363,64 @@ enum kap_status kap_runner_write_batch(struct kap_runner *rig, const char *node,
     }
     if (!b.begin.group)
         b.begin.group = kap_groups_get(gs, &by, b.begin.name, kap_tags_empty);
-    kap_runner_batch(rig, node, &b);
+    kap_runner_batch(runner, node, &b);
     kap_batch_clear(gs, &b);
     kap_group_unref(gs, b.begin.group);
     kap_line_batch_done(&lb);
     return KAP_OK;
 }
 
-void kap_runner_barrier(struct kap_runner *rig, const char *node, const struct kap_barrier *b)
+void kap_runner_barrier(struct kap_runner *runner, const char *node, const struct kap_barrier *b)
 {
-    kap_instance_barrier(rig->instance, kap_runner_node(rig, node), b);
+    kap_instance_barrier(runner->instance, kap_runner_node(runner, node), b);
 }
 
-void kap_runner_answered(struct kap_runner *rig, const char *node, int64_t time_ns)
+void kap_runner_end_response(struct kap_runner *runner, const char *node, int64_t time_ns)
 {
-    struct kap_node *query = kap_runner_node(rig, node);
+    struct kap_node *query = kap_runner_node(runner, node);
     if (query)
-        kap_instance_answered(rig->instance, query, time_ns);
+        kap_instance_end_response(runner->instance, query, time_ns);
 }
 
-void kap_runner_progress(struct kap_runner *rig, const char *node, int64_t time_ns)
+void kap_runner_progress(struct kap_runner *runner, const char *node, int64_t time_ns)
 {
-    kap_instance_progress(rig->instance, kap_runner_node(rig, node), &(struct kap_progress){ .time_ns = time_ns });
+    kap_instance_progress(runner->instance, kap_runner_node(runner, node),
+                          &(struct kap_progress){ .time_ns = time_ns });
 }
 
-void kap_runner_delete_group(struct kap_runner *rig, const char *node, struct kap_group *g)
+void kap_runner_delete_group(struct kap_runner *runner, const char *node, struct kap_group *g)
 {
-    kap_instance_delete_group(rig->instance, kap_runner_node(rig, node), g);
+    kap_instance_delete_group(runner->instance, kap_runner_node(runner, node), g);
 }
 
-void kap_runner_finish(struct kap_runner *rig)
+void kap_runner_finish(struct kap_runner *runner)
 {
-    kap_instance_finish(rig->instance);
+    kap_instance_finish(runner->instance);
 }
 
 /* ---- time ---- */
 
-int64_t kap_runner_now(const struct kap_runner *rig)
+int64_t kap_runner_now(const struct kap_runner *runner)
 {
-    return rig->now_ns;
+    return runner->now_ns;
 }
 
-void kap_runner_advance(struct kap_runner *rig, int64_t to_ns)
+void kap_runner_advance(struct kap_runner *runner, int64_t to_ns)
 {
     for (;;) {
-        const int64_t next_ns = kap_instance_next_timer(rig->instance);
+        const int64_t next_ns = kap_instance_next_timer(runner->instance);
         if (next_ns == 0 || next_ns > to_ns)
             break;
-        rig->now_ns = KAP_MAX(rig->now_ns, next_ns);
-        (void)kap_instance_fire(rig->instance, rig->now_ns);
+        runner->now_ns = KAP_MAX(runner->now_ns, next_ns);
+        (void)kap_instance_fire_timers(runner->instance, runner->now_ns);
     }
-    rig->now_ns = KAP_MAX(rig->now_ns, to_ns);
+    runner->now_ns = KAP_MAX(runner->now_ns, to_ns);
 }
 
-void kap_runner_come_to(struct kap_runner *rig, int64_t ns)
+void kap_runner_advance_if_later(struct kap_runner *runner, int64_t ns)
 {
-    if (ns > rig->now_ns)
-        kap_runner_advance(rig, ns);
+    if (ns > runner->now_ns)
+        kap_runner_advance(runner, ns);
 }
 
 int64_t kap_runner_clock_at(int64_t time_ns, int64_t next_ns)
@@ -427,12 +431,12 @@ int64_t kap_runner_clock_at(int64_t time_ns, int64_t next_ns)
 
 /* ---- output ---- */
 
-static int by_field_key(const void *a, const void *b)
+static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
 
-static void show_value(struct kap_buf *out, const struct kap_value *v)
+static void format_value(struct kap_buf *out, const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_FLOAT: kap_number_format(out, v->f, 'g', -1); break;
@@ -446,7 +450,7 @@ static void show_value(struct kap_buf *out, const struct kap_value *v)
     }
 }
 
-static void show_point(struct kap_buf *out, const char *indent, const struct kap_point *p)
+static void format_point(struct kap_buf *out, const char *indent, const struct kap_point *p)
 {
     kap_buf_addf(out, "%spoint %s %.*s {", indent, p->name->s,
                  KAP_STR_ARG(p->group ? kap_group_id(p->group) : KAP_STR("-")));
@@ -456,68 +460,68 @@ static void show_point(struct kap_buf *out, const char *indent, const struct kap
     struct kap_field *f = KAP_ARRAY(struct kap_field, p->nfields + 1);
     if (p->nfields)
         memcpy(f, p->fields, p->nfields * sizeof *f);
-    qsort(f, p->nfields, sizeof *f, by_field_key);
+    qsort(f, p->nfields, sizeof *f, compare_field_keys);
     for (uint32_t i = 0; i < p->nfields; i++) {
         kap_buf_addf(out, "%s%s=", i ? "," : "", f[i].key->s);
-        show_value(out, &f[i].v);
+        format_value(out, &f[i].v);
     }
     kap_free(f);
     kap_buf_addf(out, "} %" PRId64 "\n", p->time_ns);
 }
 
-static void text_point(void *ctx, const struct kap_point *p)
+static void print_point(void *ctx, const struct kap_point *p)
 {
-    show_point((struct kap_buf *)ctx, "", p);
+    format_point((struct kap_buf *)ctx, "", p);
 }
 
-static void text_begin(void *ctx, const struct kap_batch_begin *b)
+static void print_begin(void *ctx, const struct kap_batch_begin *b)
 {
     kap_buf_addf((struct kap_buf *)ctx, "begin %s %.*s %" PRId64 "\n", b->name->s, KAP_STR_ARG(kap_group_id(b->group)),
                  b->time_ns);
 }
 
-static void text_batch_point(void *ctx, const struct kap_point *p)
+static void print_batch_point(void *ctx, const struct kap_point *p)
 {
-    show_point((struct kap_buf *)ctx, "  ", p);
+    format_point((struct kap_buf *)ctx, "  ", p);
 }
 
-static void text_end(void *ctx, const struct kap_batch_begin *b)
+static void print_end(void *ctx, const struct kap_batch_begin *b)
 {
     kap_buf_adds((struct kap_buf *)ctx, "end\n");
 }
 
-static void text_barrier(void *ctx, const struct kap_barrier *b)
+static void print_barrier(void *ctx, const struct kap_barrier *b)
 {
     kap_buf_addf((struct kap_buf *)ctx, "barrier %.*s %" PRId64 "\n", KAP_STR_ARG(kap_group_id(b->group)), b->time_ns);
 }
 
-static void text_delete_group(void *ctx, struct kap_group *g)
+static void print_delete_group(void *ctx, struct kap_group *g)
 {
     kap_buf_addf((struct kap_buf *)ctx, "delete %.*s\n", KAP_STR_ARG(kap_group_id(g)));
 }
 
-void kap_runner_capture(struct kap_runner *rig, const char *node, const struct kap_capture *capture)
+void kap_runner_capture(struct kap_runner *runner, const char *node, const struct kap_capture *capture)
 {
-    struct hook *h = KAP_NEW(struct hook);
+    struct installed_capture *h = KAP_NEW(struct installed_capture);
     h->capture = *capture;
-    h->next = rig->hooks;
-    rig->hooks = h;
-    kap_runner_node(rig, node)->capture = &h->capture;
+    h->next = runner->captures;
+    runner->captures = h;
+    kap_runner_node(runner, node)->capture = &h->capture;
 }
 
-void kap_runner_collect(struct kap_runner *rig, const char *node, struct kap_buf *out)
+void kap_runner_collect(struct kap_runner *runner, const char *node, struct kap_buf *out)
 {
-    const struct kap_capture text = { text_point,        text_begin, text_batch_point, text_end, text_barrier,
-                                      text_delete_group, out };
-    kap_runner_capture(rig, node, &text);
+    const struct kap_capture text = { print_point,        print_begin, print_batch_point, print_end, print_barrier,
+                                      print_delete_group, out };
+    kap_runner_capture(runner, node, &text);
 }
 
-bool kap_runner_failed(const struct kap_runner *rig, struct kap_error *err)
+bool kap_runner_has_failed(const struct kap_runner *runner, struct kap_error *err)
 {
-    if (!atomic_load(&rig->instance->failed))
+    if (!atomic_load(&runner->instance->has_failed))
         return false;
     if (err)
-        *err = *rig->instance->failure;
+        *err = *runner->instance->failure;
     return true;
 }
 
@@ -534,30 +538,30 @@ void kap_runner_error_text(const char *msg, const struct kap_kv *kvs, struct kap
     kap_buf_add(out, why);
 }
 
-void kap_runner_stats(const struct kap_runner *rig, struct kap_task_stats *ret)
+void kap_runner_stats(const struct kap_runner *runner, struct kap_task_stats *ret)
 {
-    kap_instance_stats(rig->instance, ret);
+    kap_instance_stats(runner->instance, ret);
 }
 
-void kap_runner_save(struct kap_runner *rig, struct kap_buf *out)
+void kap_runner_save(struct kap_runner *runner, struct kap_buf *out)
 {
-    kap_instance_save(rig->instance, out);
+    kap_instance_save(runner->instance, out);
 }
 
-void kap_runner_save_begin(struct kap_runner *rig)
+void kap_runner_save_begin(struct kap_runner *runner)
 {
-    kap_instance_save_begin(rig->instance);
+    kap_instance_save_begin(runner->instance);
 }
 
-bool kap_runner_save_part(struct kap_runner *rig, struct kap_buf *out)
+bool kap_runner_save_part(struct kap_runner *runner, struct kap_buf *out)
 {
-    const bool all = kap_instance_save_part(rig->instance, 0, out);
+    const bool all = kap_instance_save_part(runner->instance, 0, out);
     if (all)
-        kap_instance_save_end(rig->instance);
+        kap_instance_save_end(runner->instance);
     return all;
 }
 
-enum kap_status kap_runner_load(struct kap_runner *rig, struct kap_str data, struct kap_error *err)
+enum kap_status kap_runner_load(struct kap_runner *runner, struct kap_str data, struct kap_error *err)
 {
-    return kap_instance_load(rig->instance, data, false, err);
+    return kap_instance_load(runner->instance, data, false, err);
 }

@@ -36,11 +36,11 @@ static void drop_lower_rows(struct kap_other_fields *o, double rank)
     }
 }
 
-static struct kap_other_fields *make_room(struct kap_other_fields *o, size_t room)
+static struct kap_other_fields *reserve_space(struct kap_other_fields *o, size_t extra_bytes)
 {
-    if (o && sizeof *o + o->to + room <= o->bytes)
+    if (o && sizeof *o + o->to + extra_bytes <= o->bytes)
         return o;
-    const size_t used = o ? o->to - o->from : 0, bytes = sizeof *o + used + used / 4 + room;
+    const size_t used = o ? o->to - o->from : 0, bytes = sizeof *o + used + used / 4 + extra_bytes;
     struct kap_other_fields *moved = kap_alloc(bytes);
     *moved = (struct kap_other_fields){ .popped = o ? o->popped : 0, .to = used, .bytes = bytes };
     if (o)
@@ -82,12 +82,12 @@ struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_
                                                const struct kap_columns *keep)
 {
     const double rank = rank_point(o, p, keep);
-    size_t room = SIZE_BYTES + KAP_U64_BYTES + TAIL_BYTES;
+    size_t max_row_bytes = SIZE_BYTES + KAP_U64_BYTES + TAIL_BYTES;
     for (uint32_t i = 0; i < p->nfields; i++)
-        room += KAP_U64_BYTES + kap_value_room(&p->fields[i].v);
+        max_row_bytes += KAP_U64_BYTES + kap_value_max_bytes(&p->fields[i].v);
     if (o)
         drop_lower_rows(o, rank);
-    o = make_room(o, room);
+    o = reserve_space(o, max_row_bytes);
     char *const row = o->rows + o->to, *to = kap_put_u64(row + SIZE_BYTES, o->popped + index);
     for (uint32_t i = 0; i < p->nfields; i++)
         if (p->fields[i].key != keep->selected)

@@ -9,28 +9,28 @@ static int64_t add_ns(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
-static bool waits(const struct kap_graph_node *node, const struct kap_node_run *run)
+static bool node_emits_async(const struct kap_graph_node *node, const struct kap_node_run *run)
 {
-    return run->waits ? run->waits(node) : (run->timer || run->wake) && run->on_past != KAP_PAST_PASSES;
+    return run->emits_async ? run->emits_async(node) : (run->timer || run->wake) && run->on_past != KAP_PAST_PASSES;
 }
 
 static void plan_from_parents(const struct kap_graph_node *node, struct kap_plan *plan)
 {
     const struct kap_node_run *run = node->type->run;
     plan->ends_groups = run && run->ends_groups && run->ends_groups(node);
-    plan->waits = run && waits(node, run);
+    plan->emits_async = run && node_emits_async(node, run);
     plan->span_ns = node->nparents ? 0 : INT64_MAX;
     for (size_t i = 0; i < node->nparents; i++) {
         const struct kap_plan *parent = kap_plan(node->parents[i]);
         plan->interval_ns = KAP_MAX(plan->interval_ns, parent->interval_ns);
         plan->span_ns = KAP_MAX(plan->span_ns, parent->span_ns);
         plan->ends_groups |= parent->ends_groups;
-        plan->waits |= parent->waits;
+        plan->emits_async |= parent->emits_async;
         plan->is_delayed |= parent->is_delayed;
-        plan->races |= parent->races;
+        plan->is_timing_dependent |= parent->is_timing_dependent;
     }
-    plan->races |= plan->is_delayed && (node->nparents > 1 || (run && waits(node, run)));
-    plan->waits |= plan->races;
+    plan->is_timing_dependent |= plan->is_delayed && (node->nparents > 1 || (run && node_emits_async(node, run)));
+    plan->emits_async |= plan->is_timing_dependent;
     plan->is_delayed |= run && run->response_field && run->response_field(node).n;
     if (run && run->interval_ns)
         plan->interval_ns = add_ns(plan->interval_ns, run->interval_ns(node));
@@ -46,16 +46,16 @@ static void free_columns(void *p)
 
 static void plan_from_children(const struct kap_graph_node *node, struct kap_plan *plan)
 {
-    for (size_t i = 0; i < node->nchildren && !plan->progress_wanted; i++) {
+    for (size_t i = 0; i < node->nchildren && !plan->is_progress_wanted; i++) {
         const struct kap_node_run *run = node->children[i]->type->run;
-        plan->progress_wanted = run && run->progress != kap_stop_progress &&
-                                (run->progress || kap_plan(node->children[i])->progress_wanted);
+        plan->is_progress_wanted = run && run->progress != kap_stop_progress &&
+                                   (run->progress || kap_plan(node->children[i])->is_progress_wanted);
     }
     if (node->nparents < 2)
         return;
     struct kap_columns *below = KAP_NEW(struct kap_columns);
     kap_columns_below(node, below);
-    plan->below = below;
+    plan->columns_below = below;
     kap_graph_own(node->graph, below, free_columns);
 }
 

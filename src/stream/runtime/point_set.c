@@ -33,7 +33,7 @@ void kap_point_set_unref(struct kap_point_set *s)
     kap_free(s);
 }
 
-static uint64_t mix(uint64_t hash, uint64_t v)
+static uint64_t mix_hash(uint64_t hash, uint64_t v)
 {
     hash = (hash ^ v) * UINT64_C(0x9e3779b97f4a7c15);
     return hash ^ hash >> 32;
@@ -41,13 +41,13 @@ static uint64_t mix(uint64_t hash, uint64_t v)
 
 uint64_t kap_point_key(const struct kap_point *p)
 {
-    const uint64_t series = mix(mix(mix(p->db->hash, p->rp->hash), p->name->hash), p->tags->hash);
-    const uint64_t key = mix(series, (uint64_t)p->time_ns);
+    const uint64_t series = mix_hash(mix_hash(mix_hash(p->db->hash, p->rp->hash), p->name->hash), p->tags->hash);
+    const uint64_t key = mix_hash(series, (uint64_t)p->time_ns);
     return key ? key : 1;
 }
 
 /* The key's slot, or the free one where it belongs. */
-static uint64_t *slot_of(const struct kap_point_set *s, uint64_t key)
+static uint64_t *find_slot(const struct kap_point_set *s, uint64_t key)
 {
     size_t i = key & (s->slots - 1);
     while (s->v[i] && s->v[i] != key)
@@ -55,7 +55,7 @@ static uint64_t *slot_of(const struct kap_point_set *s, uint64_t key)
     return &s->v[i];
 }
 
-static void grow(struct kap_point_set *s)
+static void grow_table(struct kap_point_set *s)
 {
     uint64_t *old = s->v;
     const size_t nold = s->slots;
@@ -63,22 +63,22 @@ static void grow(struct kap_point_set *s)
     s->v = KAP_ARRAY(uint64_t, s->slots);
     for (size_t i = 0; i < nold; i++)
         if (old[i])
-            *slot_of(s, old[i]) = old[i];
+            *find_slot(s, old[i]) = old[i];
     kap_free(old);
 }
 
 void kap_point_set_add(struct kap_point_set *s, uint64_t key)
 {
     if (4 * (s->n + 1) > 3 * s->slots)
-        grow(s);
-    uint64_t *slot = slot_of(s, key);
+        grow_table(s);
+    uint64_t *slot = find_slot(s, key);
     s->n += !*slot;
     *slot = key;
 }
 
 bool kap_point_set_has(const struct kap_point_set *s, uint64_t key)
 {
-    return s->slots && *slot_of(s, key);
+    return s->slots && *find_slot(s, key);
 }
 
 void kap_point_set_write(const struct kap_point_set *s, struct kap_buf *out)
@@ -93,7 +93,7 @@ struct kap_point_set *kap_point_set_read(struct kap_str bytes)
     struct kap_point_set *s = kap_point_set_new();
     uint64_t key;
     while (3 * s->slots < 4 * (bytes.n / sizeof key)) /* keys in the order of their slots would crowd a smaller table */
-        grow(s);
+        grow_table(s);
     for (size_t at = 0; at + sizeof key <= bytes.n; at += sizeof key) {
         memcpy(&key, bytes.p + at, sizeof key);
         kap_point_set_add(s, key);

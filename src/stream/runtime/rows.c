@@ -15,12 +15,12 @@
 enum { STOPS_MAX = 2 };
 
 /* Points on their way, and all that is made of them. */
-struct way {
+struct row_set {
     struct kap_instance *instance;
     const struct kap_line_batch *batch;
     const struct kap_rows_entry *entries;
-    struct kap_point entering; /* that something is done for alone */
-    struct kap_line_room room_of_entering;
+    struct kap_point current_point; /* that something is done for alone */
+    struct kap_line_field_buf current_storage;
     struct kap_row_points points;
     int64_t time_ns[KAP_ROWS_MAX];
     const struct kap_tags *tags[KAP_ROWS_MAX];
@@ -28,44 +28,44 @@ struct way {
     const union kap_cell *cells[KAP_ROWS_MAX];
     struct kap_rows_field own[KAP_ROWS_FIELDS];
     const union kap_cell *loaded[KAP_ROWS_FIELDS];
-    struct kap_rows_room room;
+    struct kap_rows_memory room;
 };
 
-static const uint8_t places[KAP_ROWS_MAX] = {
+static const uint8_t all_indices[KAP_ROWS_MAX] = {
     0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21,
     22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43,
     44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63,
 };
 
-static struct way *way_of(const struct kap_rows *r)
+static struct row_set *get_row_set(const struct kap_rows *r)
 {
-    return (struct way *)(void *)((char *)r->points->room - offsetof(struct way, room));
+    return (struct row_set *)(void *)((char *)r->points->memory - offsetof(struct row_set, room));
 }
 
-static bool failed(const struct way *w)
+static bool has_task_failed(const struct row_set *w)
 {
-    return kap_shard_has_failed(w->instance);
+    return kap_instance_has_failed(w->instance);
 }
 
-bool kap_rows_failed(const struct kap_rows *r)
+bool kap_rows_has_task_failed(const struct kap_rows *r)
 {
-    return failed(way_of(r));
+    return has_task_failed(get_row_set(r));
 }
 
 /* --- point by point --- */
 
-static const struct kap_rows_entry *entry_of(const struct kap_rows *r, uint32_t k)
+static const struct kap_rows_entry *get_row_entry(const struct kap_rows *r, uint32_t k)
 {
-    return &way_of(r)->entries[r->points->entered[r->at[k]]];
+    return &get_row_set(r)->entries[r->points->entry_index[r->at[k]]];
 }
 
-void kap_rows_turn(const struct kap_rows *r, uint32_t k)
+void kap_rows_set_current(const struct kap_rows *r, uint32_t k)
 {
-    struct way *w = way_of(r);
-    const struct kap_rows_entry *x = entry_of(r, k);
-    kap_line_batch_point(w->batch, x->point, &w->room_of_entering, &w->entering);
-    w->entering.group = x->group;
-    w->instance->entering = &w->entering;
+    struct row_set *w = get_row_set(r);
+    const struct kap_rows_entry *x = get_row_entry(r, k);
+    kap_line_batch_point(w->batch, x->point, &w->current_storage, &w->current_point);
+    w->current_point.group = x->group;
+    w->instance->input_point = &w->current_point;
 }
 
 static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, uint32_t k)
@@ -73,25 +73,25 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
     kap_rows_point(r, r->at[k], fields, &p);
-    kap_rows_turn(r, k);
+    kap_rows_set_current(r, k);
     kap_node_deliver(to, &p, in);
 }
 
 /* --- several at once --- */
 
 /* The group states of a node. A copy stays in registers, while the node would be read again after each store of a byte. */
-struct states {
+struct group_states {
     struct kap_group_state *const *by_index;
     uint8_t *silences;
     uint32_t n;
 };
 
-static inline struct states states_of(const struct kap_node *n)
+static inline struct group_states get_group_states(const struct kap_node *n)
 {
-    return (struct states){ n->by_index, n->silences, n->nby_index };
+    return (struct group_states){ n->by_index, n->silences, n->nby_index };
 }
 
-static inline bool find_state(struct states in, const struct kap_group *g, void **ret)
+static inline bool find_state(struct group_states in, const struct kap_group *g, void **ret)
 {
     const uint32_t index = g->index;
     struct kap_group_state *gs = index < in.n ? in.by_index[index] : NULL;
@@ -109,17 +109,17 @@ static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void *
     const uint8_t *const at = r->at;
     const uint32_t all = r->n;
     uint32_t k = 0;
-    if (!n->grouped)
+    if (!n->has_group_states)
         return all;
-    const struct states in = states_of(n);
+    const struct group_states in = get_group_states(n);
     while (k < all && find_state(in, groups[at[k]], &gs[k]))
         k++;
     return k;
 }
 
-static uint32_t call(struct kap_node *n, void *const *gs, const struct kap_rows *r)
+static uint32_t call_rows(struct kap_node *n, void *const *gs, const struct kap_rows *r)
 {
-    if (__builtin_expect(!n->instance->timing, 1))
+    if (__builtin_expect(!n->instance->is_timing, 1))
         return n->run->rows(n, n->state, gs, r);
     const struct kap_timed started = kap_timed_begin(n->instance);
     const uint32_t done = n->run->rows(n, n->state, gs, r);
@@ -127,20 +127,20 @@ static uint32_t call(struct kap_node *n, void *const *gs, const struct kap_rows 
     return done;
 }
 
-static void deliver(struct kap_node *to, int in, struct kap_rows r)
+static void deliver_rows(struct kap_node *to, int in, struct kap_rows r)
 {
-    const struct way *w = way_of(&r);
+    const struct row_set *w = get_row_set(&r);
     void *gs[KAP_ROWS_MAX];
-    for (unsigned stops = 0; r.n && !failed(w);) {
+    for (unsigned stops = 0; r.n && !has_task_failed(w);) {
         const uint32_t all = r.n;
         uint32_t done = 0;
         r.n = to->run->rows && stops < STOPS_MAX ? find_states(to, &r, gs) : 0;
-        if (r.n >= KAP_ROWS_LEAST) {
-            done = call(to, gs, &r);
+        if (r.n >= KAP_ROWS_MIN) {
+            done = call_rows(to, gs, &r);
             stops += done < r.n;
         }
         r.n = all;
-        if (done < all && !failed(w))
+        if (done < all && !has_task_failed(w))
             deliver_one(to, in, &r, done++);
         r.at += done;
         r.n -= done;
@@ -149,24 +149,24 @@ static void deliver(struct kap_node *to, int in, struct kap_rows r)
 
 void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
 {
-    const bool watched = n->capture || n->watch;
-    if (n->nout == 1 && !watched) {
+    const bool is_observed = n->capture || n->watch;
+    if (n->nout == 1 && !is_observed) {
         kap_counter_add(&n->out[0].count, r->n);
-        deliver(n->out[0].to, n->out[0].in, *r);
+        deliver_rows(n->out[0].to, n->out[0].in, *r);
         return;
     }
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
-    for (uint32_t k = 0; (n->nout || watched) && k < r->n && !kap_rows_failed(r); k++) {
+    for (uint32_t k = 0; (n->nout || is_observed) && k < r->n && !kap_rows_has_task_failed(r); k++) {
         kap_rows_point(r, r->at[k], fields, &p);
-        kap_rows_turn(r, k);
+        kap_rows_set_current(r, k);
         kap_emit_point(n, &p);
     }
 }
 
 /* --- windows --- */
 
-static void let_go(struct kap_windows *w)
+static void flush_results(struct kap_windows *w)
 {
     if (w->n == 0)
         return;
@@ -179,22 +179,22 @@ static void let_go(struct kap_windows *w)
         .time_ns = w->time_ns,
         .tags = w->tags,
         .groups = w->groups,
-        .entered = w->entered,
-        .room = w->rows->points->room,
+        .entry_index = w->entered,
+        .memory = w->rows->points->memory,
     };
-    const struct kap_rows rows = { &points, places, w->n, 1, &field };
+    const struct kap_rows rows = { &points, all_indices, w->n, 1, &field };
     kap_emit_rows(w->node->out[0].to, &rows);
     w->n = 0;
 }
 
-static bool value_of(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
-                     struct kap_ring_value *ret)
+static bool reduce_in_child(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                            struct kap_ring_value *ret)
 {
     struct kap_node *to = n->out[0].to;
     void *gs = to->run->ring_value ? kap_node_find_state(to, b->group) : NULL;
     if (!gs)
         return false;
-    if (!to->instance->timing)
+    if (!to->instance->is_timing)
         return to->run->ring_value(to, to->state, gs, b, ring, ret);
     const struct kap_timed started = kap_timed_begin(to->instance);
     const bool done = to->run->ring_value(to, to->state, gs, b, ring, ret);
@@ -207,9 +207,9 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
 {
     struct kap_node *n = w->node;
     struct kap_ring_value v;
-    if (n->nout != 1 || n->capture || n->watch || !value_of(n, b, ring, &v)) {
-        let_go(w);
-        kap_rows_turn(w->rows, w->k); /* it was that of others in between */
+    if (n->nout != 1 || n->capture || n->watch || !reduce_in_child(n, b, ring, &v)) {
+        flush_results(w);
+        kap_rows_set_current(w->rows, w->k); /* it was that of others in between */
         kap_emit_ring(n, b, ring, scratch);
         return;
     }
@@ -217,7 +217,7 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
     if (v.v.type == KAP_MISSING)
         return;
     if (w->type != v.v.type || w->name != v.name)
-        let_go(w);
+        flush_results(w);
     w->type = v.v.type;
     w->name = v.name;
     w->key = v.key;
@@ -225,35 +225,36 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
     w->tags[w->n] = b->group->tags;
     w->groups[w->n] = b->group;
     w->v[w->n].i = v.v.i;
-    w->entered[w->n++] = w->rows->points->entered[w->rows->at[w->k]];
+    w->entered[w->n++] = w->rows->points->entry_index[w->rows->at[w->k]];
 }
 
-void kap_windows_settle(struct kap_windows *w)
+void kap_windows_prepare_charge(struct kap_windows *w)
 {
     if (w->node->instance->budget_bytes)
-        let_go(w);
+        flush_results(w);
 }
 
 void kap_windows_end(struct kap_windows *w)
 {
-    let_go(w);
+    flush_results(w);
 }
 
 uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lambda_state *const *states,
                         const struct kap_rows *r, struct kap_rows *ret)
 {
     struct kap_lambda_rows form;
-    const union kap_cell *holds = NULL;
+    const union kap_cell *results = NULL;
     const struct kap_lambda_env env = { .clock = n->instance->services->clock, .scratch = n->instance->scratch };
     uint8_t *at = kap_rows_alloc(r, KAP_ROWS_MAX);
     *ret = *r;
     ret->n = 0;
-    if (!at || !kap_lambda_rows_type(l, r, &form) || form.type != KAP_BOOL || (form.may_fail && kap_lambda_stateful(l)))
+    if (!at || !kap_lambda_prepare_rows(l, r, &form) || form.type != KAP_BOOL ||
+        (form.may_fail && kap_lambda_stateful(l)))
         return 0;
-    const uint32_t done = kap_lambda_rows_eval(l, r, states, &env, &holds);
+    const uint32_t done = kap_lambda_rows_eval(l, r, states, &env, &results);
     for (uint32_t k = 0; k < done; k++) {
         at[ret->n] = r->at[k];
-        ret->n += holds[r->at[k]].i != 0;
+        ret->n += results[r->at[k]].i != 0;
     }
     ret->at = at;
     return done;
@@ -261,7 +262,7 @@ uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lam
 
 /* --- the way in --- */
 
-static bool same_keys(const struct kap_tags *a, const struct kap_tags *b)
+static bool have_same_tag_keys(const struct kap_tags *a, const struct kap_tags *b)
 {
     if (a == b)
         return true;
@@ -275,7 +276,7 @@ static bool same_keys(const struct kap_tags *a, const struct kap_tags *b)
 
 /* Fills the columns with the points from the first on that fit to it. `may_differ` is a constant: they may have other
  * measurements or tag keys. */
-static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w, const struct kap_rows_entry *v,
+static inline __attribute__((always_inline)) uint32_t fill_columns(struct row_set *w, const struct kap_rows_entry *v,
                                                                    uint32_t n, bool may_differ)
 {
     const struct kap_line_point *points = w->batch->points;
@@ -289,24 +290,24 @@ static inline __attribute__((always_inline)) uint32_t fill_columns(struct way *w
         const struct kap_line_point *p = &points[v[i].point];
         const struct kap_tags *tags = kap_series_tags(p->series);
         if (p->shape != shape || v[i].node != node || v[i].decided != decided || !v[i].group ||
-            (may_differ && (p->series->family != first->family || !same_keys(tags, kap_series_tags(first)))))
+            (may_differ && (p->series->family != first->family || !have_same_tag_keys(tags, kap_series_tags(first)))))
             break;
         w->time_ns[i] = p->time_ns;
         w->tags[i] = tags;
         w->groups[i] = v[i].group;
-        w->cells[i] = cells + p->first;
+        w->cells[i] = cells + p->first_cell;
     }
     return i;
 }
 
 /* Those from the first on that can stand in columns together. */
-static uint32_t gather(struct way *w, const struct kap_rows_entry *v, size_t n)
+static uint32_t gather_rows(struct row_set *w, const struct kap_rows_entry *v, size_t n)
 {
     const struct kap_line_point *first = &w->batch->points[v->point];
     const struct kap_line_shape *shape = first->shape;
     const struct kap_family *family = first->series->family;
     const uint32_t most = (uint32_t)KAP_MIN(n, (size_t)KAP_ROWS_MAX);
-    if (shape->whole)
+    if (shape->has_values)
         return 0;
     const uint32_t i = shape->family && !family->has_varied_keys ? fill_columns(w, v, most, false)
                                                                  : fill_columns(w, v, most, true);
@@ -314,7 +315,7 @@ static uint32_t gather(struct way *w, const struct kap_rows_entry *v, size_t n)
     w->points = (struct kap_row_points){
         .n = i,
         .nfields = shape->n,
-        .decided = v->decided,
+        .is_selected = v->decided,
         .db = family->source->db,
         .rp = family->source->rp,
         .name = family->name,
@@ -322,14 +323,14 @@ static uint32_t gather(struct way *w, const struct kap_rows_entry *v, size_t n)
         .tags = w->tags,
         .groups = w->groups,
         .cells = w->cells,
-        .own = w->own,
+        .original_fields = w->own,
         .loaded = w->loaded,
-        .room = &w->room,
+        .memory = &w->room,
     };
     return i;
 }
 
-static void work_off_rows(struct way *w, struct kap_node *entry, const struct kap_line_shape *shape)
+static void feed_rows(struct row_set *w, struct kap_node *entry, const struct kap_line_shape *shape)
 {
     struct kap_instance *s = w->instance;
     const uint32_t n = w->points.n, nfields = w->points.nfields;
@@ -338,66 +339,66 @@ static void work_off_rows(struct way *w, struct kap_node *entry, const struct ka
         w->own[i] = (struct kap_rows_field){ .key = f->key, .type = f->v.type, .source = i };
         w->loaded[i] = NULL;
     }
-    w->points.entered = places;
+    w->points.entry_index = all_indices;
     w->room.used = 0;
-    kap_counter_add(&s->moves, n);
+    kap_counter_add(&s->activity_count, n);
     kap_counter_add(&entry->collected, n);
     kap_timing_begin(s, n);
-    deliver(entry, 0, (struct kap_rows){ &w->points, places, n, nfields, w->own });
+    deliver_rows(entry, 0, (struct kap_rows){ &w->points, all_indices, n, nfields, w->own });
     kap_timing_end(s, n);
-    s->entering = NULL;
+    s->input_point = NULL;
     kap_arena_reset(s->scratch);
 }
 
 /* From the second node on there are functions for it. Traces, and alerts that take samples, need single points; a
  * snapshot needs each changed group. */
-static bool takes_rows(const struct kap_instance *s, const struct kap_node *entry)
+static bool accepts_rows(const struct kap_instance *s, const struct kap_node *entry)
 {
-    return !s->trace && !s->follows && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
+    return !s->trace && !s->records_causes && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
            !entry->watch && entry->out[0].to->run->rows;
 }
 
-static void work_off_one(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *x)
+static void feed_single_point(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *x)
 {
-    struct kap_line_room room;
+    struct kap_line_field_buf room;
     struct kap_point p;
     kap_line_batch_point(b, x->point, &room, &p);
     p.group = x->group;
-    p.decided = x->decided;
+    p.is_selected = x->decided;
     kap_instance_point(s, &s->nodes[x->node->index], &p);
 }
 
 /* Its stack frame has 18 pages, and each call touches them all. */
-static __attribute__((noinline)) void work_off_many(struct kap_instance *s, const struct kap_line_batch *b,
-                                                    const struct kap_rows_entry *v, size_t n)
+static __attribute__((noinline)) void feed_many_points(struct kap_instance *s, const struct kap_line_batch *b,
+                                                       const struct kap_rows_entry *v, size_t n)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
-    struct way w;
+    struct row_set w;
     w.instance = s;
     w.batch = b;
-    while (n && !failed(&w)) {
+    while (n && !has_task_failed(&w)) {
         struct kap_node *entry = &s->nodes[v->node->index];
-        uint32_t some = takes_rows(s, entry) ? gather(&w, v, n) : 0;
-        if (some >= KAP_ROWS_LEAST) {
-            work_off_rows(&w, entry, b->points[v->point].shape);
+        uint32_t count = accepts_rows(s, entry) ? gather_rows(&w, v, n) : 0;
+        if (count >= KAP_ROWS_MIN) {
+            feed_rows(&w, entry, b->points[v->point].shape);
         } else {
-            some = 1;
-            work_off_one(s, b, v);
+            count = 1;
+            feed_single_point(s, b, v);
         }
-        v += some;
-        n -= some;
+        v += count;
+        n -= count;
         kap_progress_made();
     }
 }
 
 void kap_instance_rows(struct kap_instance *s, const struct kap_line_batch *b, const struct kap_rows_entry *v, size_t n)
 {
-    if (n >= KAP_ROWS_LEAST) {
-        work_off_many(s, b, v, n);
+    if (n >= KAP_ROWS_MIN) {
+        feed_many_points(s, b, v, n);
         return;
     }
-    for (size_t i = 0; i < n && !kap_shard_has_failed(s); i++) {
-        work_off_one(s, b, &v[i]);
+    for (size_t i = 0; i < n && !kap_instance_has_failed(s); i++) {
+        feed_single_point(s, b, &v[i]);
         kap_progress_made();
     }
 }

@@ -14,13 +14,13 @@
 struct kap_line_batch;
 struct kap_instance;
 
-enum { KAP_ROWS_LEAST = 4 }; /* fewer are not worth it */
+enum { KAP_ROWS_MIN = 4 }; /* fewer are not worth it */
 
 struct kap_rows_entry { /* a point on its way into a task */
     struct kap_group *group;
     const struct kap_graph_node *node; /* that it enters at */
     uint32_t point;                    /* its index in the batch */
-    bool decided;                      /* see kap_point.decided */
+    bool decided;                      /* see kap_point.is_selected */
 };
 
 /* Works off points of a batch, in order, until the task fails. */
@@ -31,9 +31,9 @@ void kap_instance_rows(struct kap_instance *s, const struct kap_line_batch *b, c
 
 void kap_emit_rows(struct kap_node *n, const struct kap_rows *r);
 /* Before something is done for the k-th point alone that others see: memory is charged, a batch emitted. */
-void kap_rows_turn(const struct kap_rows *r, uint32_t k);
+void kap_rows_set_current(const struct kap_rows *r, uint32_t k);
 /* the task has ended; the points behind the present one did not happen */
-bool kap_rows_failed(const struct kap_rows *r);
+bool kap_rows_has_task_failed(const struct kap_rows *r);
 /* Windows that rows() emits for single points. If the node below makes one point of each, they are passed on
  * together. */
 struct kap_windows {
@@ -62,7 +62,7 @@ static inline void kap_windows_begin(struct kap_windows *w, struct kap_node *n, 
 void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, const struct kap_ring *ring,
                       struct kap_field_buf *scratch);
 /* Before memory is charged, which may end the task: what came before has to have happened then. */
-void kap_windows_settle(struct kap_windows *w);
+void kap_windows_prepare_charge(struct kap_windows *w);
 void kap_windows_end(struct kap_windows *w);
 /* Those that an expression holds for. Returns how many of r->n it could be evaluated for, up to the first that it fails for. */
 uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lambda_state *const *states,

@@ -77,21 +77,21 @@ static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
 /* ---- saving ---- */
 
 /* What groups that are touched add up to can be large: it is kept in pieces, which are never copied. */
-enum { PIECE_BYTES = 256 << 10, PASSED_AT_ONCE = 32 };
+enum { PIECE_BYTES = 256 << 10, SKIPS_PER_CLOCK_CHECK = 32 };
 
 struct kap_saving {
-    struct kap_buf *full; /* pieces that were not handed out yet: first .. n - 1 */
+    struct kap_buf *full_pieces; /* pieces that were not handed out yet: first .. n - 1 */
     size_t first, n, cap;
     struct kap_buf out; /* the one that is being written */
     /* What nodes have as a whole goes first, if anything comes at all. */
-    struct kap_buf nodes;
-    bool nodes_keep; /* there is state in it */
+    struct kap_buf node_records;
+    bool has_node_state; /* there is state in it */
     struct kap_buf blob;
     size_t node; /* where to continue */
     uint32_t at;
 };
 
-static int64_t clock_ns(void)
+static int64_t read_clock_ns(void)
 {
     struct timespec ts;
     clock_gettime(CLOCK_MONOTONIC, &ts);
@@ -100,26 +100,26 @@ static int64_t clock_ns(void)
 
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
-    gs->saved = n->instance->saves;
+    gs->last_save = n->instance->save_count;
     kap_buf_reset(&sv->blob);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
     if (sv->blob.n == 0)
         return;
     kap_buf_addc(&sv->out, RECORD_GROUP);
     kap_add_le32(&sv->out, (uint32_t)(n - n->instance->nodes));
-    kap_add_le32(&sv->out, gs->order);
+    kap_add_le32(&sv->out, gs->order_index);
     put_group(&sv->out, gs->group);
     put_str(&sv->out, kap_buf_str(&sv->blob));
     if (sv->out.n < PIECE_BYTES)
         return;
-    KAP_GROW(sv->full, sv->cap, sv->n + 1);
-    sv->full[sv->n++] = sv->out;
+    KAP_GROW(sv->full_pieces, sv->cap, sv->n + 1);
+    sv->full_pieces[sv->n++] = sv->out;
     sv->out = (struct kap_buf){ 0 };
 }
 
 void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
 {
-    if (n->run->save && gs->saved != n->instance->saves)
+    if (n->run->save && gs->last_save != n->instance->save_count)
         save_group(n->instance->saving, n, gs);
 }
 
@@ -130,33 +130,33 @@ static void save_nodes(struct kap_instance *s)
         struct kap_node *n = &s->nodes[i];
         if (!n->run->save)
             continue;
-        if (sv->nodes.n == 0)
-            kap_buf_adds(&sv->nodes, "KS3");
+        if (sv->node_records.n == 0)
+            kap_buf_adds(&sv->node_records, "KS3");
         kap_buf_reset(&sv->blob);
         n->run->save(n, n->state, NULL, NULL, &sv->blob);
         if (n->run->omits_empty_state && sv->blob.n == 0)
             continue;
-        sv->nodes_keep = sv->nodes_keep || sv->blob.n;
-        kap_buf_addc(&sv->nodes, RECORD_NODE);
-        kap_add_le32(&sv->nodes, (uint32_t)i);
-        put_str(&sv->nodes, kap_str(n->gn->name));
-        kap_add_le64(&sv->nodes, n->gn->lineage);
-        put_str(&sv->nodes, kap_buf_str(&sv->blob));
+        sv->has_node_state = sv->has_node_state || sv->blob.n;
+        kap_buf_addc(&sv->node_records, RECORD_NODE);
+        kap_add_le32(&sv->node_records, (uint32_t)i);
+        put_str(&sv->node_records, kap_str(n->gn->name));
+        kap_add_le64(&sv->node_records, n->gn->lineage);
+        put_str(&sv->node_records, kap_buf_str(&sv->blob));
     }
 }
 
 void kap_instance_save_begin(struct kap_instance *s)
 {
     kap_instance_save_end(s);
-    s->saves++;
+    s->save_count++;
     s->saving = KAP_NEW(struct kap_saving);
     save_nodes(s);
 }
 
-enum step { STEP_END, STEP_PASSED, STEP_SAVED };
+enum step { STEP_END, STEP_SKIPPED, STEP_SAVED };
 
 /* Saves the next group, unless it was saved before a change. */
-static enum step save_next(struct kap_instance *s)
+static enum step save_next_group(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
     while (sv->node < s->n && (!s->nodes[sv->node].run->save || sv->at >= s->nodes[sv->node].norder)) {
@@ -166,18 +166,18 @@ static enum step save_next(struct kap_instance *s)
     if (sv->node == s->n)
         return STEP_END;
     struct kap_node *n = &s->nodes[sv->node];
-    struct kap_group_state *gs = kap_node_at(n, sv->at++);
-    if (!gs || gs->saved == s->saves)
-        return STEP_PASSED;
+    struct kap_group_state *gs = kap_node_group_at(n, sv->at++);
+    if (!gs || gs->last_save == s->save_count)
+        return STEP_SKIPPED;
     save_group(sv, n, gs);
     return STEP_SAVED;
 }
 
-static void hand_out(struct kap_saving *sv, struct kap_buf *piece, struct kap_buf *out)
+static void output_piece(struct kap_saving *sv, struct kap_buf *piece, struct kap_buf *out)
 {
-    if (piece->n || sv->nodes_keep) {
-        kap_buf_add(out, kap_buf_str(&sv->nodes));
-        kap_buf_reset(&sv->nodes);
+    if (piece->n || sv->has_node_state) {
+        kap_buf_add(out, kap_buf_str(&sv->node_records));
+        kap_buf_reset(&sv->node_records);
     }
     if (out->n == 0) { /* no copy */
         const struct kap_buf taken = *piece;
@@ -191,20 +191,20 @@ static void hand_out(struct kap_saving *sv, struct kap_buf *piece, struct kap_bu
 bool kap_instance_save_part(struct kap_instance *s, int64_t budget_ns, struct kap_buf *out)
 {
     struct kap_saving *sv = s->saving;
-    const int64_t start_ns = clock_ns();
-    enum step step = STEP_PASSED;
+    const int64_t start_ns = read_clock_ns();
+    enum step step = STEP_SKIPPED;
     for (unsigned i = 1; sv->n == 0 && step != STEP_END; i++) {
-        step = save_next(s);
-        if ((step == STEP_SAVED || i % PASSED_AT_ONCE == 0) && clock_ns() - start_ns >= budget_ns)
+        step = save_next_group(s);
+        if ((step == STEP_SAVED || i % SKIPS_PER_CLOCK_CHECK == 0) && read_clock_ns() - start_ns >= budget_ns)
             break;
     }
     if (sv->n == 0) {
-        hand_out(sv, &sv->out, out);
+        output_piece(sv, &sv->out, out);
         kap_buf_reset(&sv->out);
         return step == STEP_END;
     }
-    hand_out(sv, &sv->full[sv->first], out);
-    kap_buf_done(&sv->full[sv->first++]);
+    output_piece(sv, &sv->full_pieces[sv->first], out);
+    kap_buf_done(&sv->full_pieces[sv->first++]);
     if (sv->first == sv->n)
         sv->first = sv->n = 0;
     return false;
@@ -215,10 +215,10 @@ void kap_instance_save_end(struct kap_instance *s)
     if (!s->saving)
         return;
     for (size_t i = s->saving->first; i < s->saving->n; i++)
-        kap_buf_done(&s->saving->full[i]);
-    kap_free(s->saving->full);
+        kap_buf_done(&s->saving->full_pieces[i]);
+    kap_free(s->saving->full_pieces);
     kap_buf_done(&s->saving->out);
-    kap_buf_done(&s->saving->nodes);
+    kap_buf_done(&s->saving->node_records);
     kap_buf_done(&s->saving->blob);
     kap_free(s->saving);
     s->saving = NULL;
@@ -228,8 +228,8 @@ bool kap_instance_save_ready(struct kap_instance *s)
 {
     bool ready = true;
     for (size_t i = 0; i < s->n; i++)
-        if (s->nodes[i].run->prepare)
-            ready = s->nodes[i].run->prepare(&s->nodes[i], s->nodes[i].state) && ready;
+        if (s->nodes[i].run->prepare_save)
+            ready = s->nodes[i].run->prepare_save(&s->nodes[i], s->nodes[i].state) && ready;
     kap_arena_reset(s->scratch);
     return ready;
 }
@@ -238,7 +238,7 @@ void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
 {
     while (!kap_instance_save_ready(s))
         continue;
-    if (atomic_load(&s->failed)) /* the state of a node that was asked for it is lost */
+    if (atomic_load(&s->has_failed)) /* the state of a node that was asked for it is lost */
         return;
     kap_instance_save_begin(s);
     while (!kap_instance_save_part(s, INT64_MAX, out))
@@ -248,7 +248,7 @@ void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
 
 /* ---- loading ---- */
 
-static enum kap_status cut_short(struct kap_error *err)
+static enum kap_status fail_truncated(struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "the snapshot is cut short");
 }
@@ -269,10 +269,10 @@ struct group_record {
 };
 
 struct loading {
-    bool changed;                /* the graph has changed: only the lineage counts */
+    bool is_script_changed;      /* the graph has changed: only the lineage counts */
     struct kap_node **by_number; /* by the numbers in the snapshot; NULL: its state is of no use here */
     size_t numbers, numbers_cap;
-    bool *taken; /* of the shard's nodes */
+    bool *is_matched; /* of the shard's nodes */
     struct group_record *v;
     size_t n, cap;
 };
@@ -284,14 +284,15 @@ static bool keeps_state(const struct kap_graph_node *node, uint64_t lineage, str
 }
 
 /* The node that a state belongs to. NULL: none. */
-static struct kap_node *node_of(struct kap_instance *s, const struct loading *l, struct kap_str name, uint64_t lineage,
-                                struct kap_str blob)
+static struct kap_node *match_node(struct kap_instance *s, const struct loading *l, struct kap_str name,
+                                   uint64_t lineage, struct kap_str blob)
 {
     struct kap_node *found = NULL;
     for (size_t i = 0; i < s->n; i++) {
         struct kap_node *n = &s->nodes[i];
         const bool same_name = kap_str_is(name, n->gn->name);
-        if (l->taken[i] || !n->run->load || !(l->changed ? keeps_state(n->gn, lineage, blob) : same_name))
+        if (l->is_matched[i] || !n->run->load ||
+            !(l->is_script_changed ? keeps_state(n->gn, lineage, blob) : same_name))
             continue;
         if (same_name) /* of nodes that are the same in everything the one that is still called so */
             return n;
@@ -308,18 +309,18 @@ static enum kap_status read_node(struct kap_instance *s, struct loading *l, stru
     const uint64_t lineage = kap_get_le64(d, "lineage");
     const struct kap_str blob = get_str(d);
     if (d->bad)
-        return cut_short(err);
+        return fail_truncated(err);
     if (number >= NODES_MAX || (number < l->numbers && l->by_number[number]))
         return kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
     for (; l->numbers <= number; l->numbers++) {
         KAP_GROW(l->by_number, l->numbers_cap, l->numbers + 1);
         l->by_number[l->numbers] = NULL;
     }
-    struct kap_node *n = node_of(s, l, name, lineage, blob);
+    struct kap_node *n = match_node(s, l, name, lineage, blob);
     if (!n)
-        return l->changed ? KAP_OK : kap_fail(err, KAP_EINVAL, "the snapshot is of another graph");
+        return l->is_script_changed ? KAP_OK : kap_fail(err, KAP_EINVAL, "the snapshot is of another graph");
     l->by_number[number] = n;
-    l->taken[n - s->nodes] = true;
+    l->is_matched[n - s->nodes] = true;
     return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
 }
 
@@ -343,7 +344,7 @@ static enum kap_status read_group(struct loading *l, struct kap_reader *d, struc
     r.rest = d->in;
     skip_group(d);
     if (number >= l->numbers || d->bad)
-        return cut_short(err);
+        return fail_truncated(err);
     if (!r.node)
         return KAP_OK;
     KAP_GROW(l->v, l->cap, l->n + 1);
@@ -351,7 +352,7 @@ static enum kap_status read_group(struct loading *l, struct kap_reader *d, struc
     return KAP_OK;
 }
 
-static int in_order(const void *a, const void *b)
+static int compare_group_records(const void *a, const void *b)
 {
     const struct group_record *x = a, *y = b;
     if (x->node != y->node)
@@ -368,7 +369,7 @@ void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *
 
 static enum kap_status load_records(struct kap_instance *s, struct kap_str records, bool changed, struct kap_error *err)
 {
-    struct loading l = { .changed = changed, .taken = KAP_ARRAY(bool, s->n + 1) };
+    struct loading l = { .is_script_changed = changed, .is_matched = KAP_ARRAY(bool, s->n + 1) };
     enum kap_status st = KAP_OK;
     for (struct kap_reader d = { .in = records }; d.in.n && st == KAP_OK;) {
         const uint8_t record = kap_get_byte(&d, "record");
@@ -380,13 +381,13 @@ static enum kap_status load_records(struct kap_instance *s, struct kap_str recor
             st = kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
     }
     if (l.n)
-        qsort(l.v, l.n, sizeof *l.v, in_order);
+        qsort(l.v, l.n, sizeof *l.v, compare_group_records);
     for (size_t i = 0; i < l.n && st == KAP_OK; i++)
         st = load_group(s, l.v[i].node, &(struct kap_reader){ .in = l.v[i].rest }, err);
     if (changed)
-        kap_instance_lose_past(s, &(struct kap_lost_past){ l.taken, INT64_MAX, INT64_MIN });
+        kap_instance_lose_past(s, &(struct kap_lost_past){ l.is_matched, INT64_MAX, INT64_MIN });
     kap_free((void *)l.by_number);
-    kap_free(l.taken);
+    kap_free(l.is_matched);
     kap_free(l.v);
     return st;
 }
@@ -409,7 +410,7 @@ struct record {
     uint64_t lineage;
 };
 
-static struct kap_str records_of(struct kap_str snapshot)
+static struct kap_str strip_prefix(struct kap_str snapshot)
 {
     return kap_str_has_prefix(snapshot, KAP_STR("KS3")) ? kap_strn(snapshot.p + 3, snapshot.n - 3) : KAP_STR("");
 }
@@ -432,7 +433,7 @@ static bool next_record(struct kap_reader *d, struct record *ret)
     return !d->bad;
 }
 
-/* As in node_of(), a state goes to one node, and by preference to the one that has its name. */
+/* As in match_node(), a state goes to one node, and by preference to the one that has its name. */
 static void mark_kept(const struct kap_graph *g, const struct record *r, bool *kept)
 {
     const struct kap_graph_node *found = NULL;
@@ -450,7 +451,7 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     struct record r = { 0 };
     kap_graph_settle(g);
     kap_plan_make(g);
-    for (struct kap_reader d = { .in = records_of(snapshot) }; next_record(&d, &r);)
+    for (struct kap_reader d = { .in = strip_prefix(snapshot) }; next_record(&d, &r);)
         if (r.bytes.p[0] == RECORD_NODE)
             mark_kept(g, &r, kept);
     return kept;
@@ -463,7 +464,7 @@ void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_
     struct record r = { 0 };
     kap_buf_adds(out, "KS3");
     for (size_t i = 0; i < KAP_COUNT(both); i++)
-        for (struct kap_reader d = { .in = records_of(both[i]) }; next_record(&d, &r);)
+        for (struct kap_reader d = { .in = strip_prefix(both[i]) }; next_record(&d, &r);)
             if (r.number < g->n && kept[r.number] == (i == 0))
                 kap_buf_add(out, r.bytes);
 }

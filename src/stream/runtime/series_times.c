@@ -26,7 +26,7 @@ struct table {
     struct entry *v; /* with room for half as many as there are slots */
     uint32_t *index; /* the slots: 1 + the number of an entry; 0: free */
     uint32_t slots, n;
-    uint32_t *guesses; /* as many as slots: by the index of a group, the number of its latest entry */
+    uint32_t *predictions; /* as many as slots: by the index of a group, the number of its latest entry */
     int64_t swept_ns;
 };
 
@@ -38,7 +38,7 @@ struct kap_series_times {
 /* --- tables --- */
 
 /* The slot of the key, or the free one where it belongs. */
-static inline uint32_t *slot_of(const struct table *t, uint64_t key)
+static inline uint32_t *find_slot(const struct table *t, uint64_t key)
 {
     uint32_t i = (uint32_t)(key >> 32) & (t->slots - 1);
     while (t->index[i] && t->v[t->index[i] - 1].key != key)
@@ -46,22 +46,22 @@ static inline uint32_t *slot_of(const struct table *t, uint64_t key)
     return &t->index[i];
 }
 
-static inline struct entry *find(const struct table *t, uint64_t key)
+static inline struct entry *find_entry(const struct table *t, uint64_t key)
 {
-    const uint32_t found = t->n ? *slot_of(t, key) : 0;
+    const uint32_t found = t->n ? *find_slot(t, key) : 0;
     return found ? &t->v[found - 1] : NULL;
 }
 
 static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
 {
     if (!g || t->n == 0)
-        return find(t, key);
-    uint32_t *guess = &t->guesses[g->index & (t->slots - 1)];
-    if (t->v[*guess].key == key)
-        return &t->v[*guess];
-    struct entry *e = find(t, key);
+        return find_entry(t, key);
+    uint32_t *prediction = &t->predictions[g->index & (t->slots - 1)];
+    if (t->v[*prediction].key == key)
+        return &t->v[*prediction];
+    struct entry *e = find_entry(t, key);
     if (e)
-        *guess = (uint32_t)(e - t->v);
+        *prediction = (uint32_t)(e - t->v);
     return e;
 }
 
@@ -72,17 +72,17 @@ static size_t count_bytes(uint32_t slots)
 
 static struct entry *append_entry(struct table *t, struct entry e)
 {
-    *slot_of(t, e.key) = t->n + 1;
+    *find_slot(t, e.key) = t->n + 1;
     t->v[t->n] = e;
     return &t->v[t->n++];
 }
 
 /* Keeps the series whose newest point is not before `from_ns`. */
-static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t from_ns)
+static void rebuild_table(struct kap_node *n, struct table *t, uint32_t slots, int64_t from_ns)
 {
     struct table next = { .v = kap_calloc(1, count_bytes(slots)), .slots = slots, .swept_ns = t->swept_ns };
     next.index = (uint32_t *)(void *)(next.v + slots / 2);
-    next.guesses = next.index + slots;
+    next.predictions = next.index + slots;
     for (uint32_t i = 0; i < t->n; i++)
         if (t->v[i].newest_ns >= from_ns)
             (void)append_entry(&next, t->v[i]);
@@ -91,10 +91,10 @@ static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t
     *t = next;
 }
 
-static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
+static struct entry *add_entry(struct kap_node *n, struct table *t, struct entry e)
 {
     if (t->n >= t->slots / 2)
-        rebuild(n, t, KAP_MAX(2 * t->slots, (uint32_t)FIRST_SLOTS), INT64_MIN);
+        rebuild_table(n, t, KAP_MAX(2 * t->slots, (uint32_t)FIRST_SLOTS), INT64_MIN);
     return append_entry(t, e);
 }
 
@@ -107,55 +107,55 @@ static bool may_grow(const struct kap_node *n, const struct table *t)
     return t->n < SERIES_MAX && !kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
 }
 
-static bool has_room(struct kap_node *n, struct table *t)
+static bool make_space(struct kap_node *n, struct table *t)
 {
     if (t->n < t->slots / 2 || t->n < SERIES_MIN || may_grow(n, t))
         return true;
     const int64_t now_ns = kap_node_now(n);
     if (now_ns < t->swept_ns || now_ns - t->swept_ns >= SWEEP_NS) {
         t->swept_ns = now_ns;
-        rebuild(n, t, t->slots, now_ns - SILENT_NS);
+        rebuild_table(n, t, t->slots, now_ns - SILENT_NS);
     }
     return t->n < t->slots / 2;
 }
 
 /* --- points --- */
 
-static inline uint64_t mix(uint64_t a, uint64_t b)
+static inline uint64_t mix_hash(uint64_t a, uint64_t b)
 {
     return (a ^ a >> 29 ^ b) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-static inline uint64_t family_of(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
+static inline uint64_t hash_family(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
 {
-    return mix(mix(mix(0, db->hash), rp->hash), name->hash);
+    return mix_hash(mix_hash(mix_hash(0, db->hash), rp->hash), name->hash);
 }
 
-static inline uint64_t key_of(uint64_t family, const struct kap_tags *tags)
+static inline uint64_t make_series_key(uint64_t family, const struct kap_tags *tags)
 {
-    return mix(family, tags->hash) | 1;
+    return mix_hash(family, tags->hash) | 1;
 }
 
-static inline bool is_far_behind(const struct kap_series_times *t, const struct entry *e, int64_t time_ns)
+static inline bool exceeds_max_age(const struct kap_series_times *t, const struct entry *e, int64_t time_ns)
 {
     return time_ns < e->newest_ns && (uint64_t)e->newest_ns - (uint64_t)time_ns > (uint64_t)t->age_ns;
 }
 
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)
 {
-    struct table *own = &t->table;
-    const uint64_t key = key_of(family_of(p->db, p->rp, p->name), p->tags);
-    struct entry *e = find_in_group(own, p->group, key);
+    struct table *table = &t->table;
+    const uint64_t key = make_series_key(hash_family(p->db, p->rp, p->name), p->tags);
+    struct entry *e = find_in_group(table, p->group, key);
     if (!e) {
-        if (!has_room(n, own))
+        if (!make_space(n, table))
             return false;
-        e = add(n, own, (struct entry){ key, p->time_ns });
+        e = add_entry(n, table, (struct entry){ key, p->time_ns });
     }
-    if (!is_far_behind(t, e, p->time_ns)) {
+    if (!exceeds_max_age(t, e, p->time_ns)) {
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns);
         return false;
     }
-    if (!kap_node_ahead(n, e->newest_ns))
+    if (!kap_node_is_far_ahead(n, e->newest_ns))
         return true;
     e->newest_ns = p->time_ns; /* the clock of the host was wrong, and must not silence it */
     return false;
@@ -164,11 +164,11 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
 uint32_t kap_series_times_note_rows(struct kap_series_times *t, const struct kap_rows *r)
 {
     const struct kap_row_points *p = r->points;
-    const uint64_t family = family_of(p->db, p->rp, p->name);
+    const uint64_t family = hash_family(p->db, p->rp, p->name);
     for (uint32_t k = 0; k < r->n; k++) {
         const uint8_t at = r->at[k];
-        struct entry *e = find_in_group(&t->table, p->groups[at], key_of(family, p->tags[at]));
-        if (!e || is_far_behind(t, e, p->time_ns[at]))
+        struct entry *e = find_in_group(&t->table, p->groups[at], make_series_key(family, p->tags[at]));
+        if (!e || exceeds_max_age(t, e, p->time_ns[at]))
             return k;
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns[at]);
     }
@@ -197,11 +197,11 @@ enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_nod
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
         const uint64_t key = kap_snap_get_u64(&r) | 1;
         const int64_t newest_ns = kap_snap_get_i64(&r);
-        struct entry *known = find(&t->table, key);
-        if (known) /* A snapshot of 0.4.0 or earlier may list a series twice. */
-            known->newest_ns = KAP_MAX(known->newest_ns, newest_ns);
+        struct entry *existing = find_entry(&t->table, key);
+        if (existing) /* A snapshot of 0.4.0 or earlier may list a series twice. */
+            existing->newest_ns = KAP_MAX(existing->newest_ns, newest_ns);
         else if (t->table.n < SERIES_MAX)
-            (void)add(n, &t->table, (struct entry){ key, newest_ns });
+            (void)add_entry(n, &t->table, (struct entry){ key, newest_ns });
     }
     return kap_snap_end(&r, err);
 }

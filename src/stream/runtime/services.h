@@ -44,9 +44,9 @@ struct kap_influxdb_lines {
     int64_t flush_ns;                  /* other copies of the task may hand them over so much later */
     int64_t points, first_ns, last_ns; /* how many, and the range of their times */
     bool create;                       /* the database is to be there, also when it was dropped meanwhile */
-    bool more;                         /* more lines of the same request follow, with the same receipt */
-    bool single;                       /* no other replica of the task makes these points */
-    struct kap_completion *receipt;    /* gets the result for the points; may be NULL */
+    bool has_more_parts;               /* more lines of the same request follow, with the same receipt */
+    bool is_only_writer;               /* no other replica of the task makes these points */
+    struct kap_completion *completion; /* gets the result for the points; may be NULL */
 };
 
 /* Something of which a cluster runs copies. */
@@ -69,20 +69,20 @@ struct kap_services {
     struct kap_str hostname, server_id, cluster_id; /* template data of alerts */
     struct kap_str console_url;                     /* for links to them */
     struct kap_str scope;                           /* in front of anonymous topics; "": "main". A replay's is its ID */
-    bool influxdb_keeps; /* what influxdb_write() is given in parts is safe before the request is complete */
-    bool hurries;        /* the clock runs as fast as data can be had: nothing is to be sent because time has passed */
+    bool influxdb_keeps_parts; /* what influxdb_write() is given in parts is safe before the request is complete */
+    bool is_fast_forward; /* the clock runs as fast as data can be had: nothing is to be sent because time has passed */
     bool alerts_are_stored;  /* alert_restore() also knows the events from before a crash */
     bool publish_on_request; /* httpOut publishes when its wake() is called, for who asks; else as it changes */
 
-    /* Alerts. The state of an event ID that a group starts with, as kap_topics_restore() has it. */
+    /* Alerts. The state of an event ID that a group starts with, as kap_topics_restore_group() has it. */
     bool (*alert_restore)(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret);
     /* An event for a topic; a reference is taken. */
     void (*alert_collect)(void *ctx, struct kap_event *ev);
-    /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_ends().
+    /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_get_end_counter().
      * `last_ns` INT64_MIN: the node knows no open alert of the group, but an earlier run may have left one. */
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
     void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns);
-    const _Atomic uint32_t *alert_ends;
+    const _Atomic uint32_t *alert_end_count;
     /* See kap_topics_visit_open_alerts(). NULL: the run continues no alerts. */
     void (*alert_each_open)(void *ctx, struct kap_str task, struct kap_str name,
                             void (*fn)(void *arg, const struct kap_event *ev, bool is_own), void *arg);
@@ -110,11 +110,11 @@ struct kap_services {
     /* One HTTP request; waits for the answer up to the timeout (10 s when 0). */
     void (*http)(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
     /* The same for a request with an effect: the replicas of a task send it once, and all get its status. NULL: as http(). */
-    void (*http_once)(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
-                      struct kap_http_reply *ret, struct kap_arena *arena);
+    void (*http_shared)(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
+                        struct kap_http_reply *ret, struct kap_arena *arena);
     /* Other work that one replica does for all. NULL: there are no replicas. */
-    enum kap_shared_call_outcome (*run_once)(void *ctx, const struct kap_shared_call_spec *work,
-                                             struct kap_shared_call_result *ret);
+    enum kap_shared_call_outcome (*run_shared_call)(void *ctx, const struct kap_shared_call_spec *work,
+                                                    struct kap_shared_call_result *ret);
     /* A named [[httppost]] endpoint: false when there is none. Strings are borrowed until shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
 
@@ -131,7 +131,7 @@ struct kap_services {
     enum kap_status (*scale_get)(void *ctx, const struct kap_scale_target *what, int64_t *ret, struct kap_error *err);
     enum kap_status (*scale_set)(void *ctx, const struct kap_scale_target *what, int64_t copies, struct kap_error *err);
     /* Is this member the one, of those that run the task, that does what is to be done once? NULL: it is. */
-    bool (*leads)(void *ctx, struct kap_str task);
+    bool (*is_responsible)(void *ctx, struct kap_str task);
 };
 
 #endif

@@ -8,9 +8,9 @@ static void accept_request(void *ctx, const struct kap_request_origin *origin, c
     *ret = (struct kap_http_reply){ .status = 200 };
 }
 
-void kap_services_make_quiet(struct kap_services *s)
+void kap_services_set_shadow_mode(struct kap_services *s)
 {
-    s->http_once = accept_request;
+    s->http_shared = accept_request;
     s->influxdb_write = kap_services_none.influxdb_write;
     s->influxdb_create = kap_services_none.influxdb_create;
     s->scale_set = kap_services_none.scale_set;

@@ -6,6 +6,6 @@
 #include "stream/runtime/services.h"
 
 /* From now on httpPost, influxDBOut and the autoscale nodes have no effect; for them it looks as if all had worked. */
-void kap_services_make_quiet(struct kap_services *s);
+void kap_services_set_shadow_mode(struct kap_services *s);
 
 #endif

@@ -5,7 +5,7 @@
 
 /* Fewer silent groups cost too little to report. A task whose groups return after long pauses does not grow. */
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
-enum use { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes counts */
+enum group_status { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes counts */
 
 struct counter { /* A byte of kap_node.silences has two counters of four bits. */
     unsigned shift, steps;
@@ -17,86 +17,86 @@ static bool is_silent(uint8_t silence, struct counter c)
     return ((unsigned)silence >> c.shift & 15) > c.steps;
 }
 
-static void age(struct kap_node *n, struct counter c, uint8_t *uses)
+static void age_node_groups(struct kap_node *n, struct counter c, uint8_t *statuses)
 {
     for (uint32_t i = 0; i < n->norder; i++) {
-        const struct kap_group_state *gs = kap_node_at(n, i);
+        const struct kap_group_state *gs = kap_node_group_at(n, i);
         if (!gs)
             continue;
-        uint8_t *silence = &n->silences[gs->group->index], *use = &uses[gs->group->index];
+        uint8_t *silence = &n->silences[gs->group->index], *status = &statuses[gs->group->index];
         if (!is_silent(*silence, c))
             *silence = (uint8_t)(*silence + (1u << c.shift));
-        *use = KAP_MAX(*use, is_silent(*silence, c) ? SILENT : ACTIVE);
+        *status = KAP_MAX(*status, is_silent(*silence, c) ? SILENT : ACTIVE);
     }
 }
 
 /* Returns the use of each group, by its index. The caller frees the array. */
 static uint8_t *age_all(struct kap_instance *s, struct counter c)
 {
-    uint8_t *uses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
+    uint8_t *statuses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
     for (size_t i = 0; i < s->n; i++)
-        age(&s->nodes[i], c, uses);
-    return uses;
+        age_node_groups(&s->nodes[i], c, statuses);
+    return statuses;
 }
 
 /* By the index of the groups, as a deletion may reorder the node's list. */
-static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *uses, uint32_t limit)
+static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *statuses, uint32_t limit)
 {
     for (uint32_t i = 0; i < limit && i < n->nby_index; i++)
-        if (uses[i] == SILENT && n->by_index[i] && is_silent(n->silences[i], c))
+        if (statuses[i] == SILENT && n->by_index[i] && is_silent(n->silences[i], c))
             kap_instance_end_group(n->instance, n, n->by_index[i]->group);
 }
 
-static void delete_all_silent(struct kap_instance *s, struct counter c, const uint8_t *uses)
+static void delete_all_silent(struct kap_instance *s, struct counter c, const uint8_t *statuses)
 {
     const uint32_t limit = kap_groups_limit(s->groups);
     for (size_t i = 0; i < s->n; i++) /* Parents come first. */
-        delete_silent(&s->nodes[i], c, uses, limit);
+        delete_silent(&s->nodes[i], c, statuses, limit);
 }
 
-static void count_silent(struct kap_instance *s, const uint8_t *uses, uint32_t limit)
+static void count_silent(struct kap_instance *s, const uint8_t *statuses, uint32_t limit)
 {
     uint32_t all = 0, silent = 0;
     for (uint32_t i = 0; i < limit; i++) {
-        all += uses[i] != UNUSED;
-        silent += uses[i] == SILENT;
+        all += statuses[i] != UNUSED;
+        silent += statuses[i] == SILENT;
     }
-    if (s->first_groups == 0)
-        s->first_groups = all;
-    const bool only_grows = silent >= REPORTED_MIN && silent > all - silent && all >= s->first_groups + GROWTH_MIN;
+    if (s->initial_groups == 0)
+        s->initial_groups = all;
+    const bool only_grows = silent >= REPORTED_MIN && silent > all - silent && all >= s->initial_groups + GROWTH_MIN;
     atomic_store(&s->silent_groups, only_grows ? silent : 0);
 }
 
 void kap_instance_age_groups(struct kap_instance *s, bool forget)
 {
-    KAP_AUTO_FREE uint8_t *uses = age_all(s, aging);
+    KAP_AUTO_FREE uint8_t *statuses = age_all(s, aging);
     if (forget)
-        delete_all_silent(s, aging, uses);
+        delete_all_silent(s, aging, statuses);
     else
-        count_silent(s, uses, kap_groups_limit(s->groups));
+        count_silent(s, statuses, kap_groups_limit(s->groups));
 }
 
-static bool is_named_by(const struct kap_group *g, const struct kap_sym *tag)
+static bool is_grouped_by(const struct kap_group *g, const struct kap_sym *tag)
 {
     const struct kap_str *value = tag ? kap_tags_get(g->tags, tag) : NULL;
     return tag ? value && value->n > 0 : g->dims->by_name;
 }
 
 /* A stats node, which has `emitted`, exists to report the groups that are silent. */
-static void spare_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t *uses)
+static void exempt_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t *statuses)
 {
     struct kap_group *g;
     void *gs;
     for (uint32_t i = 0; kap_node_next_group(n, &i, &g, &gs);)
-        if (uses[g->index] == SILENT && (!is_named_by(g, tag) || n->run->emitted ||
-                                         (n->run->has_open_alert && n->run->has_open_alert(n->state, gs, g))))
-            uses[g->index] = ACTIVE;
+        if (statuses[g->index] == SILENT && (!is_grouped_by(g, tag) || n->run->count_emitted ||
+                                             (n->run->has_open_alert && n->run->has_open_alert(n->state, gs, g))))
+            statuses[g->index] = ACTIVE;
 }
 
 void kap_instance_sweep_groups(struct kap_instance *s, const struct kap_sym *tag)
 {
-    KAP_AUTO_FREE uint8_t *uses = age_all(s, sweeping);
+    KAP_AUTO_FREE uint8_t *statuses = age_all(s, sweeping);
     for (size_t i = 0; i < s->n; i++)
-        spare_groups(&s->nodes[i], tag, uses);
-    delete_all_silent(s, sweeping, uses);
+        exempt_groups(&s->nodes[i], tag, statuses);
+    delete_all_silent(s, sweeping, statuses);
 }

@@ -147,7 +147,7 @@ void kap_snap_lambda(struct kap_snap *w, const struct kap_lambda_state *s)
     kap_snap_bytes(w, kap_buf_str(&b));
 }
 
-static const char *take(struct kap_snap *r, size_t n)
+static const char *consume_bytes(struct kap_snap *r, size_t n)
 {
     if (r->bad || r->in.n < n) {
         r->bad = true;
@@ -161,7 +161,7 @@ static const char *take(struct kap_snap *r, size_t n)
 
 uint64_t kap_snap_get_u64(struct kap_snap *r)
 {
-    const char *p = take(r, 8);
+    const char *p = consume_bytes(r, 8);
     return p ? kap_le64_at(p) : 0;
 }
 
@@ -180,14 +180,14 @@ double kap_snap_get_f64(struct kap_snap *r)
 
 uint8_t kap_snap_get_byte(struct kap_snap *r)
 {
-    const char *p = take(r, 1);
+    const char *p = consume_bytes(r, 1);
     return p ? (uint8_t)*p : 0;
 }
 
 struct kap_str kap_snap_get_bytes(struct kap_snap *r)
 {
     const uint64_t n = kap_snap_get_u64(r);
-    const char *p = take(r, n > SIZE_MAX ? SIZE_MAX : (size_t)n);
+    const char *p = consume_bytes(r, n > SIZE_MAX ? SIZE_MAX : (size_t)n);
     return p ? kap_strn(p, (size_t)n) : KAP_STR("");
 }
 

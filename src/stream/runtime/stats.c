@@ -11,28 +11,28 @@ void kap_task_stats_done(struct kap_task_stats *st)
     *st = (struct kap_task_stats){ 0 };
 }
 
-struct shown {
+struct named_counter {
     const char *name;
     int64_t value;
 };
 
-static int shown_cmp(const void *a, const void *b)
+static int compare_counter_names(const void *a, const void *b)
 {
-    return strcmp(((const struct shown *)a)->name, ((const struct shown *)b)->name);
+    return strcmp(((const struct named_counter *)a)->name, ((const struct named_counter *)b)->name);
 }
 
-static void node_json(const struct kap_node_stats *n, struct kap_json *j)
+static void write_node_stats(const struct kap_node_stats *n, struct kap_json *j)
 {
-    struct shown *v = KAP_ARRAY(struct shown, 5 + n->ncounters);
+    struct named_counter *v = KAP_ARRAY(struct named_counter, 5 + n->ncounters);
     size_t nv = 0;
-    v[nv++] = (struct shown){ "avg_exec_time_ns", n->avg_exec_time_ns };
-    v[nv++] = (struct shown){ "collected", n->collected };
-    v[nv++] = (struct shown){ "emitted", n->emitted };
-    v[nv++] = (struct shown){ "errors", n->errors };
-    v[nv++] = (struct shown){ "working_cardinality", n->working_cardinality };
+    v[nv++] = (struct named_counter){ "avg_exec_time_ns", n->avg_exec_time_ns };
+    v[nv++] = (struct named_counter){ "collected", n->collected };
+    v[nv++] = (struct named_counter){ "emitted", n->emitted };
+    v[nv++] = (struct named_counter){ "errors", n->errors };
+    v[nv++] = (struct named_counter){ "working_cardinality", n->working_cardinality };
     for (size_t i = 0; i < n->ncounters; i++)
-        v[nv++] = (struct shown){ n->counter_names[i], n->counters[i] };
-    qsort(v, nv, sizeof *v, shown_cmp);
+        v[nv++] = (struct named_counter){ n->counter_names[i], n->counters[i] };
+    qsort(v, nv, sizeof *v, compare_counter_names);
     kap_json_object(j);
     for (size_t i = 0; i < nv; i++)
         kap_json_member_i64(j, v[i].name, v[i].value);
@@ -40,23 +40,23 @@ static void node_json(const struct kap_node_stats *n, struct kap_json *j)
     kap_free(v);
 }
 
-static int node_cmp(const void *a, const void *b)
+static int compare_node_names(const void *a, const void *b)
 {
     const struct kap_node_stats *const *x = (const struct kap_node_stats *const *)a;
     const struct kap_node_stats *const *y = (const struct kap_node_stats *const *)b;
     return strcmp((*x)->node->name, (*y)->node->name);
 }
 
-static const struct kap_node_stats **in_order_of_names(const struct kap_task_stats *st)
+static const struct kap_node_stats **sort_nodes_by_name(const struct kap_task_stats *st)
 {
     const struct kap_node_stats **v = KAP_ARRAY(const struct kap_node_stats *, st->n + 1);
     for (size_t i = 0; i < st->n; i++)
         v[i] = &st->nodes[i];
-    qsort((void *)v, st->n, sizeof *v, node_cmp);
+    qsort((void *)v, st->n, sizeof *v, compare_node_names);
     return v;
 }
 
-static void cost_json(int64_t bytes, int64_t cpu_ns, struct kap_json *j)
+static void write_cost_members(int64_t bytes, int64_t cpu_ns, struct kap_json *j)
 {
     kap_json_member_i64(j, "bytes", bytes);
     kap_json_member_i64(j, "cpu_ns", cpu_ns);
@@ -64,15 +64,15 @@ static void cost_json(int64_t bytes, int64_t cpu_ns, struct kap_json *j)
 
 void kap_task_cost_json(const struct kap_task_stats *st, struct kap_json *j)
 {
-    const struct kap_node_stats **by_name = in_order_of_names(st);
+    const struct kap_node_stats **by_name = sort_nodes_by_name(st);
     kap_json_object(j);
-    cost_json(st->bytes, st->cpu_ns, j);
+    write_cost_members(st->bytes, st->cpu_ns, j);
     kap_json_key(j, "nodes");
     kap_json_object(j);
     for (size_t i = 0; i < st->n; i++) {
         kap_json_key(j, by_name[i]->node->name);
         kap_json_object(j);
-        cost_json(by_name[i]->bytes, by_name[i]->cpu_ns, j);
+        write_cost_members(by_name[i]->bytes, by_name[i]->cpu_ns, j);
         kap_json_object_end(j);
     }
     kap_json_object_end(j);
@@ -82,7 +82,7 @@ void kap_task_cost_json(const struct kap_task_stats *st, struct kap_json *j)
 
 void kap_task_stats_json(const struct kap_task_stats *st, struct kap_json *j)
 {
-    const struct kap_node_stats **by_name = in_order_of_names(st);
+    const struct kap_node_stats **by_name = sort_nodes_by_name(st);
     kap_json_object(j);
     kap_json_key(j, "task-stats");
     kap_json_object(j);
@@ -92,7 +92,7 @@ void kap_task_stats_json(const struct kap_task_stats *st, struct kap_json *j)
     kap_json_object(j);
     for (size_t i = 0; i < st->n; i++) {
         kap_json_key(j, by_name[i]->node->name);
-        node_json(by_name[i], j);
+        write_node_stats(by_name[i], j);
     }
     kap_json_object_end(j);
     kap_json_object_end(j);

@@ -16,7 +16,7 @@ struct kap_edge_stats {
 struct kap_node_stats {
     const struct kap_graph_node *node;
     int64_t avg_exec_time_ns, collected, emitted, errors, working_cardinality;
-    int64_t answers;                  /* of a query node: its queries that succeeded, with or without rows */
+    int64_t responses;                /* of a query node: its queries that succeeded, with or without rows */
     int64_t bytes;                    /* memory charged to the node */
     int64_t cpu_ns;                   /* processor time, estimated by sampling */
     const char *const *counter_names; /* the node's own, ncounters; sorted as the node lists them */
@@ -28,7 +28,7 @@ struct kap_node_stats {
 
 struct kap_task_stats {
     double throughput;            /* messages per second over the last whole second */
-    double points_a_minute;       /* that came for a stream task */
+    double points_per_minute;     /* that came for a stream task */
     int64_t latest_ns;            /* when input came last, to the second, by the wall clock; 0: never */
     int64_t pause_ns;             /* the longest one in it; when steady but one, as that may have been an outage */
     bool is_steady;               /* it came often enough to know its rhythm */

@@ -7,7 +7,7 @@
 
 enum { AVERAGE_SHIFT = 5 }; /* the share of the newest in the moving average */
 
-static int64_t clock_ns(clockid_t clock)
+static int64_t read_clock_ns(clockid_t clock)
 {
     struct timespec ts;
     clock_gettime(clock, &ts);
@@ -16,7 +16,7 @@ static int64_t clock_ns(clockid_t clock)
 
 struct kap_timed kap_timed_begin(struct kap_instance *s)
 {
-    const struct kap_timed t = { clock_ns(CLOCK_MONOTONIC), s->child_ns };
+    const struct kap_timed t = { read_clock_ns(CLOCK_MONOTONIC), s->child_ns };
     s->child_ns = 0;
     return t;
 }
@@ -24,14 +24,14 @@ struct kap_timed kap_timed_begin(struct kap_instance *s)
 void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages)
 {
     struct kap_instance *s = n->instance;
-    const int64_t all_ns = clock_ns(CLOCK_MONOTONIC) - t.start_ns;
+    const int64_t all_ns = read_clock_ns(CLOCK_MONOTONIC) - t.start_ns;
     n->timed_ns += KAP_MAX(all_ns - s->child_ns, 0);
     n->timed_calls += messages;
     s->child_ns = t.outer_child_ns + all_ns;
 }
 
 /* `weight`: so many messages have entered for each one that was timed. */
-static void add_time(struct kap_node *n, double share, double weight)
+static void add_node_time(struct kap_node *n, double share, double weight)
 {
     const int64_t own_ns = (int64_t)((double)n->timed_ns * share), call_ns = own_ns / n->timed_calls;
     const int64_t avg_ns = kap_counter_get(&n->avg_exec_ns);
@@ -43,21 +43,21 @@ static void add_time(struct kap_node *n, double share, double weight)
 
 /* Reading a thread's processor time is a system call, which is too slow for each node. It is read once for a
  * message, and shows how much of the elapsed time the thread was running. */
-void kap_timing_sum(struct kap_instance *s, uint32_t messages)
+void kap_timing_finish_sample(struct kap_instance *s, uint32_t messages)
 {
-    const int64_t passed_ns = clock_ns(CLOCK_MONOTONIC) - s->turn_began_ns;
-    const int64_t cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - s->turn_began_cpu_ns;
+    const int64_t passed_ns = read_clock_ns(CLOCK_MONOTONIC) - s->timing_began_ns;
+    const int64_t cpu_ns = read_clock_ns(CLOCK_THREAD_CPUTIME_ID) - s->timing_began_cpu_ns;
     const double share = cpu_ns < passed_ns ? (double)cpu_ns / (double)passed_ns : 1;
-    const double weight = (double)(s->turns - s->timed_turns) / messages;
+    const double weight = (double)(s->message_count - s->last_timed) / messages;
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].timed_calls)
-            add_time(&s->nodes[i], share, weight);
-    s->timed_turns = s->turns;
-    s->next_timed = s->turns + KAP_MIN(s->turns, messages == 1 ? 256u : 16384u) - 1;
+            add_node_time(&s->nodes[i], share, weight);
+    s->last_timed = s->message_count;
+    s->next_timed = s->message_count + KAP_MIN(s->message_count, messages == 1 ? 256u : 16384u) - 1;
 }
 
-void kap_timing_turn(struct kap_instance *s)
+void kap_timing_start_sample(struct kap_instance *s)
 {
-    s->turn_began_cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
-    s->turn_began_ns = clock_ns(CLOCK_MONOTONIC);
+    s->timing_began_cpu_ns = read_clock_ns(CLOCK_THREAD_CPUTIME_ID);
+    s->timing_began_ns = read_clock_ns(CLOCK_MONOTONIC);
 }

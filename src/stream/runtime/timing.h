@@ -7,24 +7,24 @@
 
 #include "stream/runtime/instance.h"
 
-void kap_timing_turn(struct kap_instance *s);
-void kap_timing_sum(struct kap_instance *s, uint32_t messages);
+void kap_timing_start_sample(struct kap_instance *s);
+void kap_timing_finish_sample(struct kap_instance *s, uint32_t messages);
 
 /* So many messages enter the shard, and have been worked off. */
 static inline void kap_timing_begin(struct kap_instance *s, uint32_t messages)
 {
-    s->turns += messages;
-    s->timing = (int32_t)(s->turns - s->next_timed) > 0;
-    s->watched = s->timing || s->follows || s->recovery;
+    s->message_count += messages;
+    s->is_timing = (int32_t)(s->message_count - s->next_timed) > 0;
+    s->uses_slow_path = s->is_timing || s->records_causes || s->recovery;
     s->child_ns = 0;
-    if (__builtin_expect(s->timing, 0))
-        kap_timing_turn(s);
+    if (__builtin_expect(s->is_timing, 0))
+        kap_timing_start_sample(s);
 }
 static inline void kap_timing_end(struct kap_instance *s, uint32_t messages)
 {
-    if (__builtin_expect(s->timing, 0))
-        kap_timing_sum(s, messages);
-    s->timing = s->watched = false;
+    if (__builtin_expect(s->is_timing, 0))
+        kap_timing_finish_sample(s, messages);
+    s->is_timing = s->uses_slow_path = false;
 }
 
 /* Around the call of a node that works off so many messages, while the shard is timing. */

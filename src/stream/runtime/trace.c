@@ -7,31 +7,31 @@
 
 #include <time.h>
 
-enum { PER_SECOND = 20, SKIPPED_AT_ONCE = 64 };
+enum { DEFAULT_PER_SECOND = 20, SKIPPED_AT_ONCE = 64 };
 
 struct traced_node {
     struct kap_trace *trace;
     struct kap_node *node;
-    const struct kap_capture *before; /* put back when the message is worked off */
+    const struct kap_capture *saved_capture; /* put back when the message is worked off */
     struct kap_capture capture;
-    bool given, emitted; /* by the present message */
+    bool has_received, has_emitted; /* by the present message */
 };
 
 struct kap_trace {
     _Atomic unsigned refs; /* of the shard and of who asked */
     kap_mutex lock;        /* held while options are called */
     struct kap_trace_options opt;
-    bool closed; /* under the lock: nothing is written any more */
+    bool is_closed; /* under the lock: nothing is written any more */
     /* the worker's own */
     struct kap_instance *instance;
     struct traced_node *nodes; /* one for each of the shard */
     uint64_t entered, skip_until;
     int64_t window_ns; /* the second that is being counted */
     uint32_t in_window;
-    bool on; /* the present message is followed */
+    bool is_tracing; /* the present message is followed */
     size_t steps, more;
     struct kap_buf line, errors;
-    struct kap_json j, je;
+    struct kap_json j, errors_json;
 };
 
 void kap_trace_unref(struct kap_trace *t)
@@ -47,7 +47,7 @@ void kap_trace_unref(struct kap_trace *t)
 
 /* --- lines --- */
 
-static void tags_json(struct kap_json *j, const struct kap_tags *tags)
+static void write_tags(struct kap_json *j, const struct kap_tags *tags)
 {
     kap_json_key(j, "tags");
     kap_json_object(j);
@@ -58,7 +58,7 @@ static void tags_json(struct kap_json *j, const struct kap_tags *tags)
     kap_json_object_end(j);
 }
 
-static void value_json(struct kap_json *j, const struct kap_value *v)
+static void write_value(struct kap_json *j, const struct kap_value *v)
 {
     switch (v->type) {
     case KAP_FLOAT: kap_json_f64(j, v->f); return;
@@ -69,41 +69,41 @@ static void value_json(struct kap_json *j, const struct kap_value *v)
     }
 }
 
-static void point_json(struct kap_json *j, const struct kap_point *p)
+static void write_point(struct kap_json *j, const struct kap_point *p)
 {
     kap_json_key(j, "point");
     kap_json_object(j);
     kap_json_member_str(j, "name", kap_sym_str(p->name));
-    tags_json(j, p->tags);
+    write_tags(j, p->tags);
     kap_json_key(j, "fields");
     kap_json_object(j);
     for (uint32_t i = 0; i < p->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(p->fields[i].key));
-        value_json(j, &p->fields[i].v);
+        write_value(j, &p->fields[i].v);
     }
     kap_json_object_end(j);
     kap_json_member_time(j, "time", p->time_ns);
     kap_json_object_end(j);
 }
 
-static void batch_json(struct kap_json *j, const struct kap_batch_begin *b)
+static void write_batch(struct kap_json *j, const struct kap_batch_begin *b)
 {
     kap_json_key(j, "batch");
     kap_json_object(j);
     kap_json_member_str(j, "name", kap_sym_str(b->name));
-    tags_json(j, b->group ? b->group->tags : NULL);
+    write_tags(j, b->group ? b->group->tags : NULL);
     kap_json_member_time(j, "time", b->time_ns);
     kap_json_object_end(j);
 }
 
 /* --- what nodes emit --- */
 
-static void note(struct traced_node *tn, const struct kap_point *p, const struct kap_batch_begin *b)
+static void record_step(struct traced_node *tn, const struct kap_point *p, const struct kap_batch_begin *b)
 {
     struct kap_trace *t = tn->trace;
-    tn->emitted = true;
+    tn->has_emitted = true;
     for (size_t i = 0; i < tn->node->nout; i++)
-        t->nodes[tn->node->gn->children[i]->index].given = true;
+        t->nodes[tn->node->gn->children[i]->index].has_received = true;
     if (t->steps++ >= KAP_TRACE_STEPS) {
         t->more++;
         return;
@@ -111,36 +111,36 @@ static void note(struct traced_node *tn, const struct kap_point *p, const struct
     kap_json_object(&t->j);
     kap_json_member_cstr(&t->j, "node", tn->node->gn->name);
     if (p)
-        point_json(&t->j, p);
+        write_point(&t->j, p);
     else if (b)
-        batch_json(&t->j, b);
+        write_batch(&t->j, b);
     kap_json_object_end(&t->j);
 }
 
 static void on_point(void *ctx, const struct kap_point *p)
 {
-    note(ctx, p, NULL);
+    record_step(ctx, p, NULL);
 }
 
 static void on_begin(void *ctx, const struct kap_batch_begin *b)
 {
-    note(ctx, NULL, b);
+    record_step(ctx, NULL, b);
 }
 
 /* --- one message --- */
 
-static int64_t clock_ns(void)
+static int64_t read_clock_ns(void)
 {
     struct timespec ts;
     clock_gettime(CLOCK_MONOTONIC, &ts);
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
-static bool is_chosen(struct kap_trace *t)
+static bool should_trace(struct kap_trace *t)
 {
     if (t->entered++ % t->opt.every != 0 || t->entered <= t->skip_until)
         return false;
-    const int64_t now_ns = clock_ns();
+    const int64_t now_ns = read_clock_ns();
     if (now_ns - t->window_ns >= INT64_C(1000000000)) {
         t->window_ns = now_ns;
         t->in_window = 0;
@@ -154,58 +154,58 @@ static bool is_chosen(struct kap_trace *t)
 void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struct kap_point *p,
                      const struct kap_batch_begin *b)
 {
-    if (!is_chosen(t))
+    if (!should_trace(t))
         return;
     struct kap_instance *s = t->instance;
-    t->on = true;
+    t->is_tracing = true;
     t->steps = t->more = 0;
     kap_buf_reset(&t->line);
     kap_buf_reset(&t->errors);
     kap_json_init(&t->j, &t->line, false);
-    kap_json_init(&t->je, &t->errors, false);
+    kap_json_init(&t->errors_json, &t->errors, false);
     kap_json_object(&t->j);
     kap_json_member_cstr(&t->j, "at", at->gn->name);
     if (p)
-        point_json(&t->j, p);
+        write_point(&t->j, p);
     else if (b)
-        batch_json(&t->j, b);
+        write_batch(&t->j, b);
     kap_json_key(&t->j, "steps");
     kap_json_array(&t->j);
-    kap_json_array(&t->je);
+    kap_json_array(&t->errors_json);
     for (size_t i = 0; i < s->n; i++) {
         struct traced_node *tn = &t->nodes[i];
-        tn->given = tn->node == at;
-        tn->emitted = false;
-        tn->before = tn->node->capture;
+        tn->has_received = tn->node == at;
+        tn->has_emitted = false;
+        tn->saved_capture = tn->node->capture;
         tn->node->capture = &tn->capture;
     }
 }
 
 void kap_trace_error(struct kap_trace *t, const struct kap_node *n, const char *text)
 {
-    if (!t->on || t->errors.n > 4096)
+    if (!t->is_tracing || t->errors.n > 4096)
         return;
-    kap_json_object(&t->je);
-    kap_json_member_cstr(&t->je, "node", n->gn->name);
-    kap_json_member_cstr(&t->je, "error", text);
-    kap_json_object_end(&t->je);
+    kap_json_object(&t->errors_json);
+    kap_json_member_cstr(&t->errors_json, "node", n->gn->name);
+    kap_json_member_cstr(&t->errors_json, "error", text);
+    kap_json_object_end(&t->errors_json);
 }
 
-static void ends_json(struct kap_trace *t)
+static void write_ends(struct kap_trace *t)
 {
     kap_json_key(&t->j, "ends");
     kap_json_array(&t->j);
     for (size_t i = 0; i < t->instance->n; i++) {
         const struct traced_node *tn = &t->nodes[i];
         const struct kap_node_run *run = tn->node->run;
-        if (!tn->given || tn->emitted || tn->node->nout == 0)
+        if (!tn->has_received || tn->has_emitted || tn->node->nout == 0)
             continue;
         kap_json_object(&t->j);
         kap_json_member_cstr(&t->j, "node", tn->node->gn->name);
         kap_json_member_cstr(&t->j, "why",
-                             run->drops   ? run->drops
-                             : run->holds ? run->holds
-                                          : "nothing came out of it");
+                             run->drop_reason   ? run->drop_reason
+                             : run->wait_reason ? run->wait_reason
+                                                : "nothing came out of it");
         kap_json_object_end(&t->j);
     }
     kap_json_array_end(&t->j);
@@ -213,21 +213,21 @@ static void ends_json(struct kap_trace *t)
 
 void kap_trace_leave(struct kap_trace *t)
 {
-    if (!t->on)
+    if (!t->is_tracing)
         return;
-    t->on = false;
+    t->is_tracing = false;
     for (size_t i = 0; i < t->instance->n; i++)
-        t->nodes[i].node->capture = t->nodes[i].before;
+        t->nodes[i].node->capture = t->nodes[i].saved_capture;
     kap_json_array_end(&t->j);
-    ends_json(t);
-    kap_json_array_end(&t->je);
+    write_ends(t);
+    kap_json_array_end(&t->errors_json);
     kap_json_key(&t->j, "errors");
     kap_json_raw(&t->j, kap_buf_str(&t->errors));
     kap_json_member_u64(&t->j, "more", t->more);
     kap_json_object_end(&t->j);
     kap_buf_addc(&t->line, '\n');
     kap_lock(&t->lock);
-    if (!t->closed)
+    if (!t->is_closed)
         t->opt.line(t->opt.ctx, kap_buf_str(&t->line));
     kap_unlock(&t->lock);
 }
@@ -235,9 +235,9 @@ void kap_trace_leave(struct kap_trace *t)
 void kap_trace_ended(struct kap_trace *t)
 {
     kap_lock(&t->lock);
-    if (!t->closed && t->opt.end)
+    if (!t->is_closed && t->opt.end)
         t->opt.end(t->opt.ctx);
-    t->closed = true;
+    t->is_closed = true;
     kap_unlock(&t->lock);
     kap_trace_unref(t);
 }
@@ -251,14 +251,14 @@ struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
     kap_mutex_init(&t->lock, "runtime/trace");
     t->opt = *opt;
     t->opt.every = KAP_MAX(opt->every, 1u);
-    t->opt.per_second = opt->per_second ? opt->per_second : PER_SECOND;
+    t->opt.per_second = opt->per_second ? opt->per_second : DEFAULT_PER_SECOND;
     return t;
 }
 
 void kap_trace_close(struct kap_trace *t)
 {
     kap_lock(&t->lock);
-    t->closed = true;
+    t->is_closed = true;
     kap_unlock(&t->lock);
 }
 

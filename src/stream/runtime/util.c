@@ -112,7 +112,7 @@ struct kap_keyed_value *kap_keyed_set(struct kap_keyed_values *p, struct kap_are
         v.s = kap_arena_str(arena, v.s);
     const size_t at = kap_names_add(&p->names, arena, name);
     if (at == p->n) {
-        p->v = KAP_ARENA_ROOM(arena, p->v, p->n);
+        p->v = KAP_ARENA_GROW(arena, p->v, p->n);
         p->v[p->n++].key = kap_sym(name);
     }
     p->v[at].v = v;
@@ -137,7 +137,7 @@ enum kap_status kap_keyed_set_any(struct kap_keyed_values *p, struct kap_arena *
     if (nargs != 2)
         return kap_fail(err, KAP_EINVAL, "%s expects a name and a value", method);
     const struct kap_value v = args[1].kind == KAP_ARG_VALUE ? args[1].value : (struct kap_value){ 0 };
-    kap_keyed_set(p, arena, args[0].value.s, v)->given = kap_arg_go_type(arena, &args[1]);
+    kap_keyed_set(p, arena, args[0].value.s, v)->type_name = kap_arg_go_type(arena, &args[1]);
     return KAP_OK;
 }
 
@@ -149,12 +149,12 @@ enum kap_status kap_keyed_check_fields(const struct kap_keyed_values *p, struct 
             return kap_fail(
                 err, KAP_EINVAL,
                 "unsupported type %s for field \"%s\", field default values must be float,int,string or bool",
-                p->v[i].given, p->v[i].key->s);
+                p->v[i].type_name, p->v[i].key->s);
     }
     return KAP_OK;
 }
 
-static bool strings_has(struct kap_strings s, struct kap_str name)
+static bool contains_string(struct kap_strings s, struct kap_str name)
 {
     for (size_t i = 0; i < s.n; i++)
         if (kap_str_eq(s.v[i], name))
@@ -167,18 +167,18 @@ enum kap_status kap_group_by_set(struct kap_group_by *g, struct kap_arena *arena
 {
     struct kap_strings names = { .v = KAP_ARENA_ARRAY(arena, struct kap_str, nargs ? nargs : 1) };
     bool star = false;
-    g->odd = NULL;
-    for (size_t i = 0; i < nargs && !g->odd; i++) {
+    g->invalid_type = NULL;
+    for (size_t i = 0; i < nargs && !g->invalid_type; i++) {
         if (args[i].kind == KAP_ARG_STAR)
             star = true;
         else if (args[i].kind == KAP_ARG_VALUE && args[i].value.type == KAP_STRING)
             names.v[names.n++] = kap_arena_str(arena, args[i].value.s);
         else
-            g->odd = kap_arg_go_type(arena, &args[i]);
+            g->invalid_type = kap_arg_go_type(arena, &args[i]);
     }
     g->names = names;
-    g->star = star;
-    g->given = nargs;
+    g->has_star = star;
+    g->nargs = nargs;
     return KAP_OK;
 }
 
@@ -187,30 +187,30 @@ enum kap_status kap_group_by_check(const struct kap_group_by *g, struct kap_erro
     for (size_t i = 0; i < g->names.n; i++)
         if (g->names.v[i].n == 0)
             return kap_fail(err, KAP_EINVAL, "dimensions cannot not be the empty string");
-    if (g->odd)
-        return kap_fail(err, KAP_EINVAL, "invalid dimension object of type %s", g->odd);
-    if (g->star && g->given > 1)
+    if (g->invalid_type)
+        return kap_fail(err, KAP_EINVAL, "invalid dimension object of type %s", g->invalid_type);
+    if (g->has_star && g->nargs > 1)
         return kap_fail(err, KAP_EINVAL, "cannot group by both '*' and named dimensions.");
-    if (!g->star && g->exclude.n)
+    if (!g->has_star && g->exclude.n)
         return kap_fail(err, KAP_EINVAL, "exclude requires '*'");
     return KAP_OK;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_syms(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
 
 void kap_grouper_open(struct kap_grouper *g, const struct kap_group_by *by)
 {
-    *g = (struct kap_grouper){ .star = by->star };
+    *g = (struct kap_grouper){ .has_star = by->has_star };
     g->dims.by_name = by->by_name;
     g->dims.names = KAP_ARRAY(const struct kap_sym *, by->names.n + 1);
     size_t n = 0;
     for (size_t i = 0; i < by->names.n; i++)
-        if (!strings_has(by->exclude, by->names.v[i]))
+        if (!contains_string(by->exclude, by->names.v[i]))
             g->dims.names[n++] = kap_sym(by->names.v[i]);
-    qsort(g->dims.names, n, sizeof *g->dims.names, by_name);
+    qsort(g->dims.names, n, sizeof *g->dims.names, compare_syms);
     for (size_t i = 0; i < n; i++) /* each once */
         if (i == 0 || g->dims.names[i] != g->dims.names[i - 1])
             g->dims.names[g->dims.n++] = g->dims.names[i];
@@ -229,7 +229,7 @@ void kap_grouper_close(struct kap_grouper *g)
 
 struct kap_dims kap_grouper_dims(struct kap_grouper *g, const struct kap_tags *tags)
 {
-    if (!g->star)
+    if (!g->has_star)
         return g->dims;
     KAP_GROW(g->scratch, g->cap, tags->n);
     struct kap_dims d = { .by_name = g->dims.by_name, .names = g->scratch };
@@ -328,16 +328,16 @@ const char *kap_arg_go_type(struct kap_arena *arena, const struct kap_arg *a)
     case KAP_ARG_NODE: break;
     }
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    kap_graph_shown(&shown, a->node->type);
+    kap_graph_add_type_name(&shown, a->node->type);
     return kap_arena_str(arena, kap_buf_str(&shown)).p;
 }
 
-static void merge(char *v, size_t half, size_t n, size_t size, char *tmp, int (*cmp)(const void *a, const void *b))
+static void merge_runs(char *v, size_t half, size_t n, size_t size, char *tmp, int (*cmp)(const void *a, const void *b))
 {
     size_t i = 0, j = half, k = 0;
     while (i < half && j < n) {
-        const bool right = cmp(v + j * size, v + i * size) < 0;
-        memcpy(tmp + k++ * size, v + (right ? j++ : i++) * size, size);
+        const bool takes_right = cmp(v + j * size, v + i * size) < 0;
+        memcpy(tmp + k++ * size, v + (takes_right ? j++ : i++) * size, size);
     }
     memcpy(tmp + k * size, v + i * size, (half - i) * size);
     memcpy(v, tmp, (k + half - i) * size); /* what is left on the right stands there already */
@@ -348,11 +348,11 @@ void kap_sort_stable(void *v, size_t n, size_t size, int (*cmp)(const void *a, c
     char *tmp = kap_alloc(n * size + 1);
     for (size_t width = 1; width < n; width *= 2)
         for (size_t at = 0; at + width < n; at += 2 * width)
-            merge((char *)v + at * size, width, KAP_MIN(2 * width, n - at), size, tmp, cmp);
+            merge_runs((char *)v + at * size, width, KAP_MIN(2 * width, n - at), size, tmp, cmp);
     kap_free(tmp);
 }
 
-bool kap_node_ahead(const struct kap_node *n, int64_t time_ns)
+bool kap_node_is_far_ahead(const struct kap_node *n, int64_t time_ns)
 {
     const int64_t now_ns = kap_node_now(n);
     return time_ns > now_ns && (uint64_t)time_ns - (uint64_t)now_ns > KAP_AHEAD_NS;
@@ -370,7 +370,7 @@ void kap_progress_groups(struct kap_node *n, void *state, void *gs, const struct
         pass_time(n, state, kap_node_group_state(n, g), g, p->time_ns);
 }
 
-static int by_time(const void *a, const void *b)
+static int compare_point_times(const void *a, const void *b)
 {
     const struct kap_point *x = *(struct kap_point *const *)a, *y = *(struct kap_point *const *)b;
     return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
@@ -382,7 +382,7 @@ void kap_batch_sort(struct kap_batch *b)
     for (size_t i = 1; i < b->n && sorted; i++)
         sorted = b->points[i - 1]->time_ns <= b->points[i]->time_ns;
     if (!sorted)
-        kap_sort_stable(b->points, b->n, sizeof *b->points, by_time);
+        kap_sort_stable(b->points, b->n, sizeof *b->points, compare_point_times);
 }
 
 char *kap_basic_auth(struct kap_str user, struct kap_str password)

@@ -49,7 +49,7 @@ bool kap_syms_has(const struct kap_sym *const *v, size_t n, const struct kap_sym
 struct kap_keyed_value {
     const struct kap_sym *key;
     struct kap_value v;
-    const char *given; /* the type that the script gave it, for messages */
+    const char *type_name; /* the type that the script gave it, for messages */
 };
 struct kap_keyed_values {
     struct kap_keyed_value *v;
@@ -71,9 +71,10 @@ enum kap_status kap_keyed_set_any(struct kap_keyed_values *p, struct kap_arena *
 /* What a groupBy asks for: tag names or all tags. Config part, as written in the script. */
 struct kap_group_by {
     struct kap_strings names;
-    const char *odd; /* the type of the first that is neither a string nor *, where `names` ends; NULL: all are */
-    bool star, by_name;
-    size_t given; /* arguments */
+    const char
+        *invalid_type; /* the type of the first that is neither a string nor *, where `names` ends; NULL: all are */
+    bool has_star, by_name;
+    size_t nargs; /* arguments */
     struct kap_strings exclude;
 };
 /* Arguments of groupBy(tags...): strings and *. */
@@ -86,7 +87,7 @@ struct kap_grouper {
     struct kap_dims dims; /* named dimensions, sorted; by_name */
     const struct kap_sym **exclude;
     uint32_t nexclude;
-    bool star;
+    bool has_star;
     const struct kap_sym **scratch; /* names of one point, for * */
     uint32_t cap;
 };
@@ -129,10 +130,11 @@ char *kap_basic_auth(struct kap_str user, struct kap_str password);
 /* Hosts whose clock is wrong date points years ahead. Time does not stay with them: true when `seen_ns`, the time that a node has
  * come to, is far ahead of the clock and `time_ns`, which comes after it, is far behind it. */
 #define KAP_AHEAD_NS INT64_C(600000000000)
-bool kap_node_ahead(const struct kap_node *n, int64_t time_ns); /* of the clock, by more than that */
-static inline bool kap_was_ahead(const struct kap_node *n, int64_t seen_ns, int64_t time_ns)
+bool kap_node_is_far_ahead(const struct kap_node *n, int64_t time_ns); /* of the clock, by more than that */
+static inline bool kap_was_far_ahead(const struct kap_node *n, int64_t seen_ns, int64_t time_ns)
 {
-    return seen_ns > time_ns && (uint64_t)seen_ns - (uint64_t)time_ns > KAP_AHEAD_NS && kap_node_ahead(n, seen_ns);
+    return seen_ns > time_ns && (uint64_t)seen_ns - (uint64_t)time_ns > KAP_AHEAD_NS &&
+           kap_node_is_far_ahead(n, seen_ns);
 }
 
 /* For kap_node_run.progress: calls pass_time for the group, or for all that the node has. */

@@ -4,9 +4,9 @@
 #include "base/mem.h"
 
 struct kap_watch {
-    struct kap_node **by;
+    struct kap_node **watchers;
     size_t n, cap;
-    int64_t entered; /* counted so far, for a stream node that points do not pass */
+    int64_t reported_points; /* counted so far, for a stream node that points do not pass */
 };
 
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
@@ -15,8 +15,8 @@ void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
     if (!watched->watch)
         watched->watch = KAP_NEW(struct kap_watch);
     struct kap_watch *w = watched->watch;
-    KAP_GROW(w->by, w->cap, w->n + 1);
-    w->by[w->n++] = n;
+    KAP_GROW(w->watchers, w->cap, w->n + 1);
+    w->watchers[w->n++] = n;
 }
 
 void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points)
@@ -24,37 +24,37 @@ void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points)
     if (!g)
         return;
     for (size_t i = 0; i < n->watch->n; i++) {
-        struct kap_node *by = n->watch->by[i];
-        by->run->emitted(by, by->state, kap_node_group_state(by, g), points);
+        struct kap_node *watcher = n->watch->watchers[i];
+        watcher->run->count_emitted(watcher, watcher->state, kap_node_group_state(watcher, g), points);
     }
 }
 
 void kap_watch_forget(struct kap_node *n, struct kap_group *g)
 {
     for (size_t i = 0; i < n->watch->n; i++)
-        kap_node_forget_group(n->watch->by[i], g);
+        kap_node_forget_group(n->watch->watchers[i], g);
 }
 
-void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source)
+void kap_node_update_watchers(struct kap_node *n, const struct kap_graph_node *source)
 {
     struct kap_instance *s = n->instance;
     struct kap_node *stream = &s->nodes[source->index];
-    if (!s->entered || source->nparents || source->edge != KAP_EDGE_STREAM)
+    if (!s->count_stream_points || source->nparents || source->edge != KAP_EDGE_STREAM)
         return;
-    const int64_t entered = s->entered(s->engine_task);
-    if (entered <= stream->watch->entered)
+    const int64_t arrived = s->count_stream_points(s->engine_task);
+    if (arrived <= stream->watch->reported_points)
         return;
     const struct kap_dims none = { 0 };
     struct kap_group *g = kap_groups_get(s->groups, &none, NULL, kap_tags_empty);
-    kap_watch_emitted(stream, g, entered - stream->watch->entered);
+    kap_watch_emitted(stream, g, arrived - stream->watch->reported_points);
     kap_group_unref(s->groups, g);
-    stream->watch->entered = entered;
+    stream->watch->reported_points = arrived;
 }
 
 void kap_watch_free(struct kap_node *n)
 {
     if (n->watch)
-        kap_free((void *)n->watch->by);
+        kap_free((void *)n->watch->watchers);
     kap_free(n->watch);
     n->watch = NULL;
 }

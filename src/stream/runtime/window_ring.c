@@ -10,8 +10,8 @@
 #include <math.h>
 
 enum {
-    CHUNK = KAP_RING_CHUNK, /* the bits of `present` */
-    MOVE_LEAST = CHUNK / 4, /* so much room is worth moving the others for */
+    CHUNK = KAP_RING_CHUNK,        /* the bits of `present` */
+    COMPACT_MIN_SLOTS = CHUNK / 4, /* so much room is worth moving the others for */
     CACHE_LINE = 64,
     WIDE_FIELDS = 4, /* Fewer take less time and memory in columns than as other fields. */
 };
@@ -28,7 +28,7 @@ struct column {
 struct extra {
     int64_t *time_ns;            /* where distances differ */
     const struct kap_tags *tags; /* of all points; NULL: none kept, or `each` holds them */
-    const struct kap_tags **each;
+    const struct kap_tags **point_tags;
     char *text;
     uint32_t text_n, text_cap;
 };
@@ -42,7 +42,7 @@ struct kap_ring_chunk {
 
 _Static_assert(sizeof(struct kap_ring_chunk) % 16 == 8, "malloc rounds up to 16 bytes less the 8 it needs itself");
 
-static uint32_t chunk_n(const struct kap_ring *r, const struct kap_ring_chunk *c)
+static uint32_t count_used_slots(const struct kap_ring *r, const struct kap_ring_chunk *c)
 {
     return c == r->last ? r->last_n : CHUNK;
 }
@@ -69,25 +69,25 @@ static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
 }
 
 /* A short window stays in its chunk: what is left of it moves to the front when the chunk is full. Places move along. */
-static bool move_up(struct kap_ring *r)
+static bool compact_only_chunk(struct kap_ring *r)
 {
     struct kap_ring_chunk *c = r->last;
-    if (c != r->first || r->skip < MOVE_LEAST || r->odd || c->extra)
+    if (c != r->first || r->skip < COMPACT_MIN_SLOTS || r->mixed_chunks || c->extra)
         return false;
     const uint32_t n = r->last_n - r->skip;
     memmove(c->column.v, c->column.v + r->skip, n * sizeof *c->column.v);
     c->column.present = UINT32_MAX >> (CHUNK - n);
     c->first_ns = chunk_time(c, r->skip);
-    r->undefined_end -= KAP_MIN(r->undefined_end, (uint64_t)r->skip);
+    r->nan_end -= KAP_MIN(r->nan_end, (uint64_t)r->skip);
     r->last_n = n;
     r->skip = 0;
     return true;
 }
 
 /* Where the next point goes. */
-static struct kap_ring_chunk *chunk_with_room(struct kap_ring *r)
+static struct kap_ring_chunk *get_chunk_for_push(struct kap_ring *r)
 {
-    return r->last && (r->last_n < CHUNK || move_up(r)) ? r->last : chunk_new(r);
+    return r->last && (r->last_n < CHUNK || compact_only_chunk(r)) ? r->last : chunk_new(r);
 }
 
 static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
@@ -97,12 +97,12 @@ static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
     r->bytes -= sizeof *x + x->text_cap;
     if (x->time_ns)
         r->bytes -= CHUNK * sizeof *x->time_ns;
-    if (x->each) {
+    if (x->point_tags) {
         r->bytes -= CHUNK * sizeof(void *);
         for (uint32_t i = 0; i < n; i++)
-            kap_tags_unref(x->each[i]);
+            kap_tags_unref(x->point_tags[i]);
     }
-    kap_free((void *)x->each);
+    kap_free((void *)x->point_tags);
     kap_tags_unref(x->tags);
     kap_free(x->time_ns);
     kap_free(x->text);
@@ -121,7 +121,7 @@ static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
     kap_free(c);
 }
 
-static struct extra *extra_of(struct kap_ring *r, struct kap_ring_chunk *c)
+static struct extra *get_or_add_extra(struct kap_ring *r, struct kap_ring_chunk *c)
 {
     if (!c->extra) {
         c->extra = KAP_NEW(struct extra);
@@ -130,8 +130,8 @@ static struct extra *extra_of(struct kap_ring *r, struct kap_ring_chunk *c)
     return c->extra;
 }
 
-static struct column *column_of(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_sym *key,
-                                enum kap_type type)
+static struct column *get_or_add_column(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_sym *key,
+                                        enum kap_type type)
 {
     struct column *col = &c->column;
     if (col->key) {
@@ -165,27 +165,27 @@ static void put_text(struct kap_ring *r, struct extra *x, union kap_ring_cell *c
 }
 
 /* Where the next point stands in all that went through the ring. */
-static uint64_t next_place(const struct kap_ring *r)
+static uint64_t next_position(const struct kap_ring *r)
 {
     return (r->chunks - 1) * CHUNK + r->last_n;
 }
 
 /* `col`: a guess of its column, or NULL. Returns the guess for the next field. */
-static inline struct column *put(struct kap_ring *r, struct kap_ring_chunk *c, struct column *col,
-                                 const struct kap_field *f)
+static inline struct column *put_field(struct kap_ring *r, struct kap_ring_chunk *c, struct column *col,
+                                       const struct kap_field *f)
 {
     if (!col || col->key != f->key || col->type != f->v.type)
-        col = column_of(r, c, f->key, f->v.type);
+        col = get_or_add_column(r, c, f->key, f->v.type);
     union kap_ring_cell *cell = &col->v[r->last_n];
     col->present |= UINT32_C(1) << r->last_n;
     switch (f->v.type) {
     case KAP_FLOAT:
         cell->f = f->v.f;
         if (isnan(f->v.f))
-            r->undefined_end = next_place(r) + 1;
+            r->nan_end = next_position(r) + 1;
         break;
     case KAP_BOOL: cell->b = f->v.b; break;
-    case KAP_STRING: put_text(r, extra_of(r, c), cell, f->v.s); break;
+    case KAP_STRING: put_text(r, get_or_add_extra(r, c), cell, f->v.s); break;
     case KAP_INT:
     case KAP_TIME:
     case KAP_DURATION: cell->i = f->v.i; break;
@@ -201,17 +201,17 @@ static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags 
         x->tags = kap_tags_ref(tags);
         return;
     }
-    if (!x->each) {
+    if (!x->point_tags) {
         if (x->tags == tags || kap_tags_eq(x->tags, tags))
             return;
-        x->each = KAP_ARRAY(const struct kap_tags *, CHUNK);
-        r->bytes += CHUNK * sizeof *x->each;
+        x->point_tags = KAP_ARRAY(const struct kap_tags *, CHUNK);
+        r->bytes += CHUNK * sizeof *x->point_tags;
         for (uint32_t i = 0; i < r->last_n; i++)
-            x->each[i] = kap_tags_ref(x->tags);
+            x->point_tags[i] = kap_tags_ref(x->tags);
         kap_tags_unref(x->tags);
         x->tags = NULL;
     }
-    x->each[r->last_n] = kap_tags_ref(tags);
+    x->point_tags[r->last_n] = kap_tags_ref(tags);
 }
 
 static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
@@ -223,7 +223,7 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
         c->step_ns = (int64_t)((uint64_t)t_ns - (uint64_t)c->first_ns);
     if (chunk_time(c, n) == t_ns && !(c->extra && c->extra->time_ns))
         return;
-    struct extra *x = extra_of(r, c);
+    struct extra *x = get_or_add_extra(r, c);
     if (!x->time_ns) {
         int64_t *time_ns = KAP_ARRAY(int64_t, CHUNK);
         r->bytes += CHUNK * sizeof *time_ns;
@@ -238,7 +238,8 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
 static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, uint32_t n)
 {
     const struct column *col = &c->column;
-    return col->key == r->only && col->type == r->only_type && !col->next && col->present == UINT32_MAX >> (CHUNK - n);
+    return col->key == r->only_key && col->type == r->only_type && !col->next &&
+           col->present == UINT32_MAX >> (CHUNK - n);
 }
 
 static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_point *p,
@@ -254,24 +255,24 @@ static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, cons
     }
     for (uint32_t i = 0; i < p->nfields; i++)
         if (only ? p->fields[i].key == only : kap_columns_has(keep, p->fields[i].key))
-            next = put(r, c, next, &p->fields[i]);
+            next = put_field(r, c, next, &p->fields[i]);
 }
 
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
 {
-    struct kap_ring_chunk *c = chunk_with_room(r);
-    const bool was_odd = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
+    struct kap_ring_chunk *c = get_chunk_for_push(r);
+    const bool was_mixed = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
     put_time(r, c, p->time_ns);
     put_fields(r, c, p, keep);
     if (keep->tags)
-        put_tags(r, extra_of(r, c), p->tags);
+        put_tags(r, get_or_add_extra(r, c), p->tags);
     r->last_n++;
     r->n++;
     if (first) {
-        r->only = c->column.key;
+        r->only_key = c->column.key;
         r->only_type = c->column.type;
     }
-    r->odd += !is_plain(r, c, r->last_n) - was_odd;
+    r->mixed_chunks += !is_plain(r, c, r->last_n) - was_mixed;
 }
 
 void kap_ring_prefetch(const struct kap_ring *r)
@@ -290,9 +291,9 @@ void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_
 {
     struct kap_ring_chunk *c = r->last;
     if (c && r->last_n == CHUNK)
-        (void)move_up(r);
+        (void)compact_only_chunk(r);
     const uint32_t n = r->last_n;
-    if (c && n > 1 && n < CHUNK && r->odd == 0 && key == r->only && type == r->only_type && !c->extra &&
+    if (c && n > 1 && n < CHUNK && r->mixed_chunks == 0 && key == r->only_key && type == r->only_type && !c->extra &&
         (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns && (type == KAP_INT || !isnan(v.f))) {
         c->column.v[n].i = v.i;
         c->column.present |= UINT32_C(1) << n;
@@ -319,7 +320,7 @@ int64_t kap_ring_newest_time(const struct kap_ring *r)
 {
     int64_t newest_ns = INT64_MIN;
     for (const struct kap_ring_chunk *c = r->n ? r->first : NULL; c; c = c->next)
-        for (uint32_t i = c == r->first ? r->skip : 0; i < chunk_n(r, c); i++)
+        for (uint32_t i = c == r->first ? r->skip : 0; i < count_used_slots(r, c); i++)
             newest_ns = KAP_MAX(newest_ns, chunk_time(c, i));
     return newest_ns;
 }
@@ -334,7 +335,7 @@ void kap_ring_pop(struct kap_ring *r, size_t n)
     }
     while (n && r->first) {
         struct kap_ring_chunk *c = r->first;
-        const uint32_t all = chunk_n(r, c);
+        const uint32_t all = count_used_slots(r, c);
         const size_t here = KAP_MIN(n, (size_t)(all - r->skip));
         r->skip += (uint32_t)here;
         r->n -= here;
@@ -345,20 +346,20 @@ void kap_ring_pop(struct kap_ring *r, size_t n)
         if (!r->first)
             r->last = NULL;
         r->skip = 0;
-        r->odd -= !is_plain(r, c, all);
+        r->mixed_chunks -= !is_plain(r, c, all);
         chunk_free(r, c, all);
     }
 }
 
 void kap_ring_pop_before(struct kap_ring *r, int64_t oldest_ns)
 {
-    for (bool all = true; r->n && all;) {
+    for (bool is_chunk_emptied = true; r->n && is_chunk_emptied;) {
         const struct kap_ring_chunk *c = r->first;
-        const uint32_t n = chunk_n(r, c);
+        const uint32_t n = count_used_slots(r, c);
         uint32_t i = r->skip;
         while (i < n && chunk_time(c, i) < oldest_ns)
             i++;
-        all = i == n;
+        is_chunk_emptied = i == n;
         kap_ring_pop(r, i - r->skip);
     }
 }
@@ -400,19 +401,19 @@ static struct kap_value value_at(const struct kap_ring_chunk *c, const struct co
     return v;
 }
 
-static const struct kap_tags *tags_at(const struct kap_ring_chunk *c, uint32_t i, const struct kap_tags *none)
+static const struct kap_tags *tags_at(const struct kap_ring_chunk *c, uint32_t i, const struct kap_tags *fallback)
 {
     if (!c->extra)
-        return none;
-    if (c->extra->each)
-        return c->extra->each[i];
-    return c->extra->tags ? c->extra->tags : none;
+        return fallback;
+    if (c->extra->point_tags)
+        return c->extra->point_tags[i];
+    return c->extra->tags ? c->extra->tags : fallback;
 }
 
 bool kap_ring_next(const struct kap_ring *r, struct kap_ring_iter *it, struct kap_field_buf *fields,
                    struct kap_point *p)
 {
-    if (it->chunk && it->i >= chunk_n(r, it->chunk)) {
+    if (it->chunk && it->i >= count_used_slots(r, it->chunk)) {
         it->chunk = it->chunk->next;
         it->i = 0;
     }
@@ -434,9 +435,9 @@ bool kap_ring_next(const struct kap_ring *r, struct kap_ring_iter *it, struct ka
 }
 
 /* The bits of the points that are in the ring. */
-static uint32_t live(const struct kap_ring *r, const struct kap_ring_chunk *c)
+static uint32_t get_live_mask(const struct kap_ring *r, const struct kap_ring_chunk *c)
 {
-    const uint32_t n = chunk_n(r, c), skip = c == r->first ? r->skip : 0;
+    const uint32_t n = count_used_slots(r, c), skip = c == r->first ? r->skip : 0;
     return (n < CHUNK ? (UINT32_C(1) << n) - 1 : UINT32_MAX) & (UINT32_MAX << skip);
 }
 
@@ -450,11 +451,11 @@ static const struct column *find_column(const struct kap_ring_chunk *c, const st
 
 enum kap_type kap_ring_field_type(const struct kap_ring *r, const struct kap_sym *key)
 {
-    if (r->odd == 0)
-        return r->n && key == r->only ? r->only_type : KAP_MISSING;
+    if (r->mixed_chunks == 0)
+        return r->n && key == r->only_key ? r->only_type : KAP_MISSING;
     enum kap_type type = KAP_MISSING;
     for (const struct kap_ring_chunk *c = r->first; c; c = c->next) {
-        const uint32_t bits = live(r, c);
+        const uint32_t bits = get_live_mask(r, c);
         const struct column *col = find_column(c, key, bits);
         if (!col || (col->present & bits) != bits || (c != r->first && col->type != type))
             return KAP_MISSING;
@@ -463,9 +464,9 @@ enum kap_type kap_ring_field_type(const struct kap_ring *r, const struct kap_sym
     return type;
 }
 
-bool kap_ring_has_undefined(const struct kap_ring *r)
+bool kap_ring_has_nan(const struct kap_ring *r)
 {
-    return r->undefined_end && r->undefined_end > next_place(r) - r->n;
+    return r->nan_end && r->nan_end > next_position(r) - r->n;
 }
 
 bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, struct kap_ring_span *span)
@@ -477,9 +478,10 @@ bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, str
     for (size_t at = 0; c->next && at < sizeof *c; at += CACHE_LINE)
         __builtin_prefetch((const char *)c->next + at);
     const uint32_t skip = c == r->first ? r->skip : 0;
-    *span = (struct kap_ring_span){
-        .chunk = c, .v = find_column(c, key, live(r, c))->v + skip, .n = chunk_n(r, c) - skip, .at = skip
-    };
+    *span = (struct kap_ring_span){ .chunk = c,
+                                    .v = find_column(c, key, get_live_mask(r, c))->v + skip,
+                                    .n = count_used_slots(r, c) - skip,
+                                    .at = skip };
     return true;
 }
 
@@ -506,10 +508,10 @@ static void save_times(const struct kap_ring_chunk *c, uint32_t from, uint32_t t
 static void save_tags(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)
 {
     const struct extra *x = c->extra;
-    kap_snap_byte(w, x && x->each ? TAGS_EACH : x && x->tags ? TAGS_SHARED : TAGS_NONE);
-    if (x && x->each)
+    kap_snap_byte(w, x && x->point_tags ? TAGS_EACH : x && x->tags ? TAGS_SHARED : TAGS_NONE);
+    if (x && x->point_tags)
         for (uint32_t i = from; i < to; i++)
-            kap_snap_tags(w, x->each[i]);
+            kap_snap_tags(w, x->point_tags[i]);
     else if (x && x->tags)
         kap_snap_tags(w, x->tags);
 }
@@ -538,7 +540,7 @@ static void save_column(const struct kap_ring_chunk *c, const struct column *col
 
 static void save_chunk(const struct kap_ring *r, const struct kap_ring_chunk *c, struct kap_snap *w)
 {
-    const uint32_t from = c == r->first ? r->skip : 0, to = chunk_n(r, c), bits = live(r, c);
+    const uint32_t from = c == r->first ? r->skip : 0, to = count_used_slots(r, c), bits = get_live_mask(r, c);
     kap_snap_byte(w, (uint8_t)(to - from));
     save_times(c, from, to, w);
     save_tags(c, from, to, w);
@@ -583,7 +585,7 @@ struct loaded_column {
     struct kap_value v[CHUNK];
 };
 
-struct loaded {
+struct loaded_chunk {
     uint32_t n;
     int64_t time_ns[CHUNK];
     const struct kap_tags *tags[CHUNK]; /* references; NULL: none */
@@ -591,7 +593,7 @@ struct loaded {
     size_t ncolumns;
 };
 
-static void load_times(struct loaded *l, struct kap_snap *in)
+static void load_times(struct loaded_chunk *l, struct kap_snap *in)
 {
     const bool each = kap_snap_get_byte(in) != 0;
     l->time_ns[0] = kap_snap_get_i64(in);
@@ -600,7 +602,7 @@ static void load_times(struct loaded *l, struct kap_snap *in)
         l->time_ns[i] = each ? kap_snap_get_i64(in) : (int64_t)((uint64_t)l->time_ns[0] + i * step_ns);
 }
 
-static void load_tags(struct loaded *l, struct kap_snap *in)
+static void load_tags(struct loaded_chunk *l, struct kap_snap *in)
 {
     const uint8_t form = kap_snap_get_byte(in);
     for (uint32_t i = 0; i < l->n && !in->bad; i++) {
@@ -611,7 +613,7 @@ static void load_tags(struct loaded *l, struct kap_snap *in)
     }
 }
 
-static void load_column(struct loaded *l, struct loaded_column *col, struct kap_snap *in)
+static void load_column(struct loaded_chunk *l, struct loaded_column *col, struct kap_snap *in)
 {
     col->key = kap_snap_get_sym(in);
     const uint8_t type = kap_snap_get_byte(in);
@@ -630,7 +632,7 @@ static void load_column(struct loaded *l, struct loaded_column *col, struct kap_
     }
 }
 
-static void push_loaded(struct kap_ring *r, const struct loaded *l, const struct kap_columns *keep,
+static void push_loaded(struct kap_ring *r, const struct loaded_chunk *l, const struct kap_columns *keep,
                         struct kap_field_buf *fields)
 {
     for (uint32_t i = 0; i < l->n; i++) {
@@ -650,7 +652,7 @@ static void push_loaded(struct kap_ring *r, const struct loaded *l, const struct
 static size_t load_chunk(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep,
                          struct kap_field_buf *fields)
 {
-    struct loaded l = { .n = kap_snap_get_byte(in) };
+    struct loaded_chunk l = { .n = kap_snap_get_byte(in) };
     if (l.n == 0 || l.n > CHUNK) {
         in->bad = true;
         return 0;

@@ -18,15 +18,15 @@ struct kap_ring_chunk;
 
 struct kap_ring {
     struct kap_ring_chunk *first, *last;
-    uint32_t skip;   /* points of the first chunk that are gone */
-    uint32_t last_n; /* points of the last chunk; all others are full */
-    size_t n;        /* points in the ring */
-    size_t bytes;    /* memory held, for accounting */
-    uint64_t chunks; /* number of chunks that the ring has begun: shows a reader what is new since the last time */
-    uint64_t undefined_end;     /* place behind the latest NaN, in all that went through the ring; 0: there was none */
-    const struct kap_sym *only; /* with `only_type`: the first point's first field */
+    uint32_t skip;    /* points of the first chunk that are gone */
+    uint32_t last_n;  /* points of the last chunk; all others are full */
+    size_t n;         /* points in the ring */
+    size_t bytes;     /* memory held, for accounting */
+    uint64_t chunks;  /* number of chunks that the ring has begun: shows a reader what is new since the last time */
+    uint64_t nan_end; /* place behind the latest NaN, in all that went through the ring; 0: there was none */
+    const struct kap_sym *only_key; /* with `only_type`: the first point's first field */
     enum kap_type only_type;
-    uint32_t odd;                    /* chunks with other fields than that one, or points without it */
+    uint32_t mixed_chunks;           /* chunks with other fields than that one, or points without it */
     struct kap_other_fields *others; /* of wide points, if only a selector reads the ring; or NULL */
 };
 
@@ -76,7 +76,7 @@ struct kap_ring_span {
 /* MISSING, unless every point of the ring has the field, and with one type. Of an empty ring MISSING as well. */
 enum kap_type kap_ring_field_type(const struct kap_ring *r, const struct kap_sym *key);
 /* A NaN is among the values, of whatever field. */
-bool kap_ring_has_undefined(const struct kap_ring *r);
+bool kap_ring_has_nan(const struct kap_ring *r);
 /* Of such a field. */
 bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, struct kap_ring_span *span);
 int64_t kap_ring_span_time(const struct kap_ring_span *span, uint32_t i);

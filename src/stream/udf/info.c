@@ -8,23 +8,23 @@
 
 #define INFO_BYTES ((size_t)1 << 20)
 
-struct kap_udf_session *kap_udf_ask(struct kap_udf_host *h, const struct kap_udf_program *program)
+struct kap_udf_session *kap_udf_request_info(struct kap_udf_host *h, const struct kap_udf_program *program)
 {
-    KAP_AUTO_BUF struct kap_buf question = { 0 };
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
     const struct kap_udf_session_options options = { .program = program, .task = KAP_STR(""), .node = KAP_STR("") };
     struct kap_udf_session *s = kap_udf_session_new(h, &options);
-    kap_udf_write_info(&question);
-    kap_udf_session_send(s, kap_buf_str(&question), KAP_UDF_INFO);
+    kap_udf_write_info(&request);
+    kap_udf_session_send(s, kap_buf_str(&request), KAP_UDF_INFO);
     return s;
 }
 
 /* Looks for the answer in front of `frames`, and takes off what it has seen. */
-static enum kap_status find_answer(struct kap_str *frames, struct kap_arena *arena, struct kap_udf_message *ret,
-                                   struct kap_str *frame, struct kap_error *err)
+static enum kap_status find_response(struct kap_str *frames, struct kap_arena *arena, struct kap_udf_message *ret,
+                                     struct kap_str *frame, struct kap_error *err)
 {
     size_t n;
     while (ret->kind != KAP_UDF_INFO && frames->n) {
-        KAP_TRY(kap_udf_frame(*frames, &n, err));
+        KAP_TRY(kap_udf_find_frame(*frames, &n, err));
         *frame = kap_strn(frames->p, n);
         KAP_TRY(kap_udf_read(*frame, arena, ret, err));
         if (ret->kind == KAP_UDF_ERROR)
@@ -34,23 +34,23 @@ static enum kap_status find_answer(struct kap_str *frames, struct kap_arena *are
     return KAP_OK;
 }
 
-static enum kap_status wait_for_answer(struct kap_udf_session *s, struct kap_arena *arena, struct kap_udf_message *ret,
-                                       struct kap_str *frame, struct kap_error *err)
+static enum kap_status await_response(struct kap_udf_session *s, struct kap_arena *arena, struct kap_udf_message *ret,
+                                      struct kap_str *frame, struct kap_error *err)
 {
     while (ret->kind != KAP_UDF_INFO) {
         KAP_AUTO_BUF struct kap_buf frames = { 0 };
         struct kap_error end;
         kap_udf_session_wait(s, INT64_MAX);
-        const enum kap_status state = kap_udf_session_take(s, &frames, &end);
+        const enum kap_status state = kap_udf_session_receive(s, &frames, &end);
         struct kap_str left = kap_arena_str(arena, kap_buf_str(&frames));
-        KAP_TRY(find_answer(&left, arena, ret, frame, err));
+        KAP_TRY(find_response(&left, arena, ret, frame, err));
         if (ret->kind != KAP_UDF_INFO && state != KAP_OK)
             return kap_fail(err, end.status, "%s", end.msg);
     }
     return KAP_OK;
 }
 
-static bool recall(const char *file, struct kap_arena *arena, struct kap_udf_message *ret)
+static bool load_cached_info(const char *file, struct kap_arena *arena, struct kap_udf_message *ret)
 {
     char *bytes = kap_arena_alloc(arena, INFO_BYTES);
     size_t n = 0;
@@ -59,19 +59,19 @@ static bool recall(const char *file, struct kap_arena *arena, struct kap_udf_mes
         return false;
     const struct kap_str frame = kap_strn(bytes, fread(bytes, 1, INFO_BYTES, f));
     (void)fclose(f);
-    return kap_udf_frame(frame, &n, NULL) == KAP_OK && n && n == frame.n &&
+    return kap_udf_find_frame(frame, &n, NULL) == KAP_OK && n && n == frame.n &&
            kap_udf_read(frame, arena, ret, NULL) == KAP_OK && ret->kind == KAP_UDF_INFO;
 }
 
-enum kap_status kap_udf_answer(struct kap_udf_session *s, const char *file, struct kap_arena *arena,
-                               struct kap_udf_message *ret, bool *ret_recalled, struct kap_error *err)
+enum kap_status kap_udf_await_info(struct kap_udf_session *s, const char *file, struct kap_arena *arena,
+                                   struct kap_udf_message *ret, bool *ret_is_cached, struct kap_error *err)
 {
     struct kap_udf_message m = { .kind = KAP_UDF_NONE };
     struct kap_str frame = KAP_STR("");
-    const enum kap_status st = wait_for_answer(s, arena, &m, &frame, err);
+    const enum kap_status st = await_response(s, arena, &m, &frame, err);
     kap_udf_session_free(s);
-    *ret_recalled = st != KAP_OK && file && recall(file, arena, &m);
-    if (st != KAP_OK && !*ret_recalled)
+    *ret_is_cached = st != KAP_OK && file && load_cached_info(file, arena, &m);
+    if (st != KAP_OK && !*ret_is_cached)
         return st;
     if (st == KAP_OK && file) /* It is of use only when the function cannot be asked, so a failure does no harm. */
         (void)kap_file_replace(file, frame, NULL);

@@ -29,14 +29,14 @@ struct kap_udf_host {
     struct kap_loop *loop;
     pthread_t thread;
     sem_t ready;
-    void (*said)(void *ctx, const struct kap_udf_line *line);
+    void (*on_stderr)(void *ctx, const struct kap_udf_line *line);
     void *ctx;
     struct kap_udf_session *sessions; /* the loop's own */
 };
 
 struct chunk {
     struct chunk *next;
-    enum kap_udf_kind asks;
+    enum kap_udf_kind expected_response;
     struct kap_buf bytes;
 };
 
@@ -46,7 +46,7 @@ struct kap_udf_session {
     uint64_t timeout_ms, connect_ms;
 
     /* The loop's own. */
-    struct kap_udf_session *next, **at;
+    struct kap_udf_session *next, **link;
     uv_process_t process;
     uv_pipe_t to, from, errors; /* a socket is `from` in both directions */
     uv_timer_t timer;
@@ -55,11 +55,11 @@ struct kap_udf_session {
     uv_shutdown_t shutdown;
     unsigned handles;
     struct chunk *writing;
-    bool connected, keepalive_due, input_ended, ending, exited, released;
+    bool is_connected, is_keepalive_due, is_input_closed, is_closing, has_exited, is_released;
     int64_t exit_status;
     int exit_signal;
-    enum kap_udf_kind asked;
-    uint64_t asked_ms, heard_ms, began_ms, pause_ms, input_ended_ms;
+    enum kap_udf_kind pending_response;
+    uint64_t requested_ms, last_frame_ms, began_ms, pause_ms, input_closed_ms;
     struct kap_buf in, line, last_line;
 
     /* Shared. */
@@ -68,10 +68,10 @@ struct kap_udf_session {
     void (*wake)(void *ctx);
     void *ctx;
     struct chunk *first, *newest; /* newest: valid while there is a first */
-    _Atomic size_t waiting;
-    bool awake; /* the loop will check the chunks again */
-    bool finishing, paused, keepalives, ended;
-    _Atomic bool unreachable;
+    _Atomic size_t queued_bytes;
+    bool is_writer_awake; /* the loop will check the chunks again */
+    bool is_finishing, is_paused, passes_keepalives, has_ended;
+    _Atomic bool is_unreachable;
     struct kap_buf received;
     struct kap_error *failure;
 };
@@ -103,7 +103,7 @@ static void free_chunk(struct chunk *c)
     kap_free(c);
 }
 
-static void destroy(struct kap_udf_session *s)
+static void destroy_session(struct kap_udf_session *s)
 {
     free_chunk(s->writing);
     for (struct chunk *c = s->first, *next; c; c = next) {
@@ -126,21 +126,21 @@ static void destroy(struct kap_udf_session *s)
     kap_free(s);
 }
 
-static void destroy_when_over(struct kap_udf_session *s)
+static void destroy_if_unused(struct kap_udf_session *s)
 {
-    if (!s->released || s->handles)
+    if (!s->is_released || s->handles)
         return;
-    *s->at = s->next;
+    *s->link = s->next;
     if (s->next)
-        s->next->at = s->at;
-    destroy(s);
+        s->next->link = s->link;
+    destroy_session(s);
 }
 
 static void on_closed(uv_handle_t *h)
 {
     struct kap_udf_session *s = h->data;
     s->handles--;
-    destroy_when_over(s);
+    destroy_if_unused(s);
 }
 
 static void close_handle(uv_handle_t *h)
@@ -149,52 +149,52 @@ static void close_handle(uv_handle_t *h)
         uv_close(h, on_closed);
 }
 
-static void kill_it(const struct kap_udf_session *s)
+static void kill_process_group(const struct kap_udf_session *s)
 {
     if (is_process(s) && s->process.pid > 0) /* with all that it has started */
         (void)kill(-s->process.pid, SIGKILL);
 }
 
-static void on_last_moment(uv_timer_t *timer)
+static void kill_and_close(uv_timer_t *timer)
 {
     struct kap_udf_session *s = timer->data;
-    kill_it(s);
+    kill_process_group(s);
     close_handle((uv_handle_t *)&s->from);
     close_handle((uv_handle_t *)&s->errors);
     close_handle((uv_handle_t *)&s->timer);
 }
 
 /* No more is wanted of it: it gets some time to end by itself. */
-static void let_go(struct kap_udf_session *s, uint64_t grace_ms)
+static void begin_close(struct kap_udf_session *s, uint64_t grace_ms)
 {
-    s->ending = true;
+    s->is_closing = true;
     close_handle((uv_handle_t *)&s->to);
     if (!is_process(s))
         close_handle((uv_handle_t *)&s->from);
-    if (s->exited || !is_process(s) || s->process.pid <= 0)
-        on_last_moment(&s->timer);
+    if (s->has_exited || !is_process(s) || s->process.pid <= 0)
+        kill_and_close(&s->timer);
     else if (!uv_is_closing((uv_handle_t *)&s->timer))
-        uv_timer_start(&s->timer, on_last_moment, grace_ms, 0);
+        uv_timer_start(&s->timer, kill_and_close, grace_ms, 0);
 }
 
-static void report(struct kap_udf_session *s) /* with the lock held */
+static void notify_user(struct kap_udf_session *s) /* with the lock held */
 {
     pthread_cond_broadcast(&s->changed);
     if (s->wake)
         s->wake(s->ctx);
 }
 
-static void has_ended(struct kap_udf_session *s, const struct kap_error *why)
+static void mark_ended(struct kap_udf_session *s, const struct kap_error *why)
 {
     kap_lock(&s->lock);
-    const bool first = !s->ended;
-    s->ended = true;
+    const bool first = !s->has_ended;
+    s->has_ended = true;
     if (first && why) {
         s->failure = KAP_NEW(struct kap_error);
         *s->failure = *why;
     }
     if (first)
-        report(s);
+        notify_user(s);
     kap_unlock(&s->lock);
 }
 
@@ -205,56 +205,56 @@ static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status s
 {
     struct kap_error err;
     va_list ap;
-    if (s->ending)
+    if (s->is_closing)
         return;
     va_start(ap, fmt);
     (void)kap_vfail(&err, status, fmt, ap);
     va_end(ap);
-    has_ended(s, &err);
-    let_go(s, grace_ms);
+    mark_ended(s, &err);
+    begin_close(s, grace_ms);
 }
 
 /* Its output has ended, and the process, if there is one, too. */
-static void end_when_over(struct kap_udf_session *s)
+static void end_if_finished(struct kap_udf_session *s)
 {
-    if (s->ending || (is_process(s) && !s->exited) || !uv_is_closing((uv_handle_t *)&s->from) ||
+    if (s->is_closing || (is_process(s) && !s->has_exited) || !uv_is_closing((uv_handle_t *)&s->from) ||
         (is_process(s) && !uv_is_closing((uv_handle_t *)&s->errors)))
         return;
-    const char *said = s->last_line.n ? ": " : "";
+    const char *separator = s->last_line.n ? ": " : "";
     const struct kap_str last = kap_buf_str(&s->last_line);
     if (s->in.n)
         fail(s, 0, KAP_EINVAL, KAP_UDF_NO_PROTOCOL);
     else if (s->exit_signal)
-        fail(s, 0, KAP_EIO, "the process was ended by signal %d%s%.*s", s->exit_signal, said, KAP_STR_ARG(last));
-    else if (s->exit_status || (is_process(s) && !s->input_ended))
-        fail(s, 0, KAP_EIO, "the process has ended with exit status %lld%s%.*s", (long long)s->exit_status, said,
+        fail(s, 0, KAP_EIO, "the process was ended by signal %d%s%.*s", s->exit_signal, separator, KAP_STR_ARG(last));
+    else if (s->exit_status || (is_process(s) && !s->is_input_closed))
+        fail(s, 0, KAP_EIO, "the process has ended with exit status %lld%s%.*s", (long long)s->exit_status, separator,
              KAP_STR_ARG(last));
-    else if (!s->input_ended)
+    else if (!s->is_input_closed)
         fail(s, 0, KAP_EIO, "the connection was closed");
-    if (s->ending)
+    if (s->is_closing)
         return;
-    has_ended(s, NULL);
-    let_go(s, 0);
+    mark_ended(s, NULL);
+    begin_close(s, 0);
 }
 
 static void on_exit_of_process(uv_process_t *p, int64_t status, int signal_number)
 {
     struct kap_udf_session *s = p->data;
-    s->exited = true;
+    s->has_exited = true;
     s->exit_status = status;
     s->exit_signal = signal_number;
     close_handle((uv_handle_t *)p);
-    if (s->ending)
-        on_last_moment(&s->timer);
+    if (s->is_closing)
+        kill_and_close(&s->timer);
     else
-        end_when_over(s);
+        end_if_finished(s);
 }
 
 /* ---- writing ---- */
 
 static void write_next(struct kap_udf_session *s);
 
-static uv_stream_t *output_of(struct kap_udf_session *s)
+static uv_stream_t *get_write_stream(struct kap_udf_session *s)
 {
     return (uv_stream_t *)(is_process(s) ? &s->to : &s->from);
 }
@@ -262,38 +262,38 @@ static uv_stream_t *output_of(struct kap_udf_session *s)
 static void on_written(uv_write_t *req, int status)
 {
     struct kap_udf_session *s = req->data;
-    atomic_fetch_sub(&s->waiting, s->writing->bytes.n);
-    if (s->writing->asks)
-        s->asked_ms = now_ms(s);
+    atomic_fetch_sub(&s->queued_bytes, s->writing->bytes.n);
+    if (s->writing->expected_response)
+        s->requested_ms = now_ms(s);
     free_chunk(KAP_STEAL(s->writing));
     if (status == 0) /* else it does not read any more: its end or a timeout shows why */
         write_next(s);
 }
 
-static void on_shut(uv_shutdown_t *req, int status)
+static void on_shutdown(uv_shutdown_t *req, int status)
 {
 }
 
 static void end_input(struct kap_udf_session *s)
 {
-    s->input_ended = true;
-    s->heard_ms = s->input_ended_ms = now_ms(s);
+    s->is_input_closed = true;
+    s->last_frame_ms = s->input_closed_ms = now_ms(s);
     if (is_process(s)) {
         close_handle((uv_handle_t *)&s->to);
     } else {
         s->shutdown.data = s;
-        (void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->from, on_shut);
+        (void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->from, on_shutdown);
     }
 }
 
-static struct chunk *keepalive(struct kap_udf_session *s)
+static struct chunk *make_keepalive(struct kap_udf_session *s)
 {
     struct chunk *c = KAP_NEW(struct chunk);
     struct timespec now;
-    s->keepalive_due = false;
+    s->is_keepalive_due = false;
     clock_gettime(CLOCK_REALTIME, &now);
     kap_udf_write_keepalive(&c->bytes, now.tv_sec * INT64_C(1000000000) + now.tv_nsec);
-    atomic_fetch_add(&s->waiting, c->bytes.n);
+    atomic_fetch_add(&s->queued_bytes, c->bytes.n);
     return c;
 }
 
@@ -304,8 +304,8 @@ static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
     struct chunk *c = s->first;
     if (c)
         s->first = c->next;
-    s->awake = c != NULL;
-    *finished = !c && s->finishing;
+    s->is_writer_awake = c != NULL;
+    *finished = !c && s->is_finishing;
     kap_unlock(&s->lock);
     return c;
 }
@@ -313,21 +313,21 @@ static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
 static void write_next(struct kap_udf_session *s)
 {
     bool finished = false;
-    if (s->writing || !s->connected || s->ending || s->input_ended)
+    if (s->writing || !s->is_connected || s->is_closing || s->is_input_closed)
         return;
-    s->writing = s->keepalive_due ? keepalive(s) : next_chunk(s, &finished);
+    s->writing = s->is_keepalive_due ? make_keepalive(s) : next_chunk(s, &finished);
     if (finished)
         end_input(s);
     if (!s->writing)
         return;
-    if (s->writing->asks) { /* the answer may be there before this has returned */
-        s->asked = s->writing->asks;
-        s->asked_ms = now_ms(s);
+    if (s->writing->expected_response) { /* the answer may be there before this has returned */
+        s->pending_response = s->writing->expected_response;
+        s->requested_ms = now_ms(s);
     }
     const uv_buf_t buf = uv_buf_init(s->writing->bytes.p, (unsigned)s->writing->bytes.n);
     s->write.data = s;
-    if (uv_write(&s->write, output_of(s), &buf, 1, on_written) != 0) {
-        atomic_fetch_sub(&s->waiting, s->writing->bytes.n);
+    if (uv_write(&s->write, get_write_stream(s), &buf, 1, on_written) != 0) {
+        atomic_fetch_sub(&s->queued_bytes, s->writing->bytes.n);
         free_chunk(KAP_STEAL(s->writing));
     }
 }
@@ -339,7 +339,7 @@ static void write_on_loop(void *arg)
 
 /* ---- reading ---- */
 
-static void make_room(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
+static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 {
     struct kap_udf_session *s = h->data;
     struct kap_buf *b = h == (uv_handle_t *)&s->errors ? &s->line : &s->in;
@@ -347,11 +347,11 @@ static void make_room(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
     *ret = uv_buf_init(p, p ? READ_BYTES : 0);
 }
 
-static bool is_mark(struct kap_str keepalive_frame)
+static bool is_progress_keepalive(struct kap_str keepalive_frame)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct kap_udf_message m;
-    return kap_udf_read(keepalive_frame, arena, &m, NULL) == KAP_OK && m.time == KAP_UDF_MARK;
+    return kap_udf_read(keepalive_frame, arena, &m, NULL) == KAP_OK && m.time == KAP_UDF_PROGRESS_TIME;
 }
 
 /* Hands out the frames that are complete. False: that was no frame. */
@@ -361,24 +361,24 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
     enum kap_status st;
     kap_lock(&s->lock);
     const bool first = s->received.n == 0;
-    while ((st = kap_udf_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
+    while ((st = kap_udf_find_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
         const struct kap_str frame = kap_strn(s->in.p + at, n);
-        const enum kap_udf_kind kind = kap_udf_kind_of(frame);
-        s->heard_ms = now_ms(s); /* Parts of a frame do not count, as they could trickle without an end. */
-        if (kind == s->asked)
-            s->asked = KAP_UDF_NONE;
-        if (s->asked &&
-            (kind != KAP_UDF_KEEPALIVE || is_mark(frame))) /* It still works on the input before the request. */
-            s->asked_ms = s->heard_ms;
-        if (kind != KAP_UDF_KEEPALIVE || s->keepalives)
+        const enum kap_udf_kind kind = kap_udf_peek_kind(frame);
+        s->last_frame_ms = now_ms(s); /* Parts of a frame do not count, as they could trickle without an end. */
+        if (kind == s->pending_response)
+            s->pending_response = KAP_UDF_NONE;
+        if (s->pending_response && (kind != KAP_UDF_KEEPALIVE ||
+                                    is_progress_keepalive(frame))) /* It still works on the input before the request. */
+            s->requested_ms = s->last_frame_ms;
+        if (kind != KAP_UDF_KEEPALIVE || s->passes_keepalives)
             kap_buf_add(&s->received, frame);
         at += n;
     }
-    s->paused = s->received.n >= RECEIVED_BYTES;
-    if (s->paused)
+    s->is_paused = s->received.n >= RECEIVED_BYTES;
+    if (s->is_paused)
         uv_read_stop((uv_stream_t *)&s->from);
     if (first && s->received.n)
-        report(s);
+        notify_user(s);
     kap_unlock(&s->lock);
     memmove(s->in.p, s->in.p + at, s->in.n - at);
     s->in.n -= at;
@@ -391,40 +391,40 @@ static void on_read(uv_stream_t *from, ssize_t n, const uv_buf_t *buf)
     struct kap_error err;
     if (n < 0) {
         close_handle((uv_handle_t *)from);
-        end_when_over(s);
+        end_if_finished(s);
         return;
     }
-    if (s->ending)
+    if (s->is_closing)
         return; /* so that it is not held up on its way out */
     s->in.n += (size_t)n;
     if (!take_frames(s, &err))
         fail(s, 0, err.status, "%s", err.msg);
 }
 
-static void read_again(void *arg)
+static void resume_reading(void *arg)
 {
     struct kap_udf_session *s = arg;
     kap_lock(&s->lock);
-    const bool paused = s->paused;
+    const bool paused = s->is_paused;
     kap_unlock(&s->lock);
     if (paused || uv_is_closing((uv_handle_t *)&s->from))
         return;
-    s->heard_ms = now_ms(s);
-    (void)uv_read_start((uv_stream_t *)&s->from, make_room, on_read);
+    s->last_frame_ms = now_ms(s);
+    (void)uv_read_start((uv_stream_t *)&s->from, on_alloc, on_read);
 }
 
-static void say(struct kap_udf_session *s, struct kap_str text)
+static void report_stderr_line(struct kap_udf_session *s, struct kap_str text)
 {
     const struct kap_udf_line line = { kap_str(s->name), kap_str(s->task), kap_str(s->node), kap_str_trim(text) };
     if (line.text.n == 0)
         return;
     kap_buf_reset(&s->last_line);
     kap_buf_add(&s->last_line, kap_strn(line.text.p, KAP_MIN(line.text.n, (size_t)512)));
-    if (s->host->said)
-        s->host->said(s->host->ctx, &line);
+    if (s->host->on_stderr)
+        s->host->on_stderr(s->host->ctx, &line);
 }
 
-static void on_error_lines(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
+static void on_stderr_read(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
 {
     struct kap_udf_session *s = errors->data;
     if (n > 0)
@@ -435,7 +435,7 @@ static void on_error_lines(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
         const size_t bytes = end ? (size_t)(end - start) : KAP_MIN(s->line.n - at, LINE_BYTES);
         if (!end && bytes < LINE_BYTES && n >= 0)
             break; /* the rest of the line is to come */
-        say(s, kap_strn(start, bytes));
+        report_stderr_line(s, kap_strn(start, bytes));
         at += bytes + (end != NULL);
     }
     if (at)
@@ -443,7 +443,7 @@ static void on_error_lines(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
     s->line.n -= at;
     if (n < 0) {
         close_handle((uv_handle_t *)errors);
-        end_when_over(s);
+        end_if_finished(s);
     }
 }
 
@@ -454,28 +454,28 @@ static void on_tick(uv_timer_t *timer)
     struct kap_udf_session *s = timer->data;
     const uint64_t now = now_ms(s);
     kap_lock(&s->lock);
-    const bool paused = s->paused;
+    const bool paused = s->is_paused;
     kap_unlock(&s->lock);
     if (paused) /* it is us who do not listen */
-        s->heard_ms = s->asked_ms = now;
-    if (now - s->heard_ms >= s->timeout_ms)
+        s->last_frame_ms = s->requested_ms = now;
+    if (now - s->last_frame_ms >= s->timeout_ms)
         fail(s, 0, KAP_ETIMEOUT, "no sign of life for %llu ms", (unsigned long long)s->timeout_ms);
-    else if (s->input_ended && now - s->input_ended_ms >= ENDING_TIMEOUTS * s->timeout_ms)
+    else if (s->is_input_closed && now - s->input_closed_ms >= ENDING_TIMEOUTS * s->timeout_ms)
         fail(s, 0, KAP_ETIMEOUT, "it does not end after its input");
-    else if (s->asked && now - s->asked_ms >= s->timeout_ms)
-        fail(s, 0, KAP_ETIMEOUT, "no response to the request %s within %llu ms", kap_udf_kind_name(s->asked),
+    else if (s->pending_response && now - s->requested_ms >= s->timeout_ms)
+        fail(s, 0, KAP_ETIMEOUT, "no response to the request %s within %llu ms", kap_udf_kind_name(s->pending_response),
              (unsigned long long)s->timeout_ms);
-    s->keepalive_due = true;
+    s->is_keepalive_due = true;
     write_next(s);
 }
 
-static void begin(struct kap_udf_session *s)
+static void begin_session(struct kap_udf_session *s)
 {
     const uint64_t half_ms = KAP_MAX(s->timeout_ms / 2, 1);
-    s->connected = true;
-    atomic_store(&s->unreachable, false);
-    s->heard_ms = now_ms(s);
-    (void)uv_read_start((uv_stream_t *)&s->from, make_room, on_read);
+    s->is_connected = true;
+    atomic_store(&s->is_unreachable, false);
+    s->last_frame_ms = now_ms(s);
+    (void)uv_read_start((uv_stream_t *)&s->from, on_alloc, on_read);
     uv_timer_start(&s->timer, on_tick, half_ms, half_ms);
     write_next(s);
 }
@@ -511,13 +511,13 @@ static void start_process(struct kap_udf_session *s)
     const int rc = uv_spawn(kap_loop_uv(s->host->loop), &s->process, &options);
     if (rc != 0) {
         s->process.pid = 0;
-        s->exited = true;
+        s->has_exited = true;
         close_handle((uv_handle_t *)&s->process);
         fail(s, 0, KAP_EIO, "cannot start %s: %s", s->argv[0], uv_strerror(rc));
         return;
     }
-    (void)uv_read_start((uv_stream_t *)&s->errors, make_room, on_error_lines);
-    begin(s);
+    (void)uv_read_start((uv_stream_t *)&s->errors, on_alloc, on_stderr_read);
+    begin_session(s);
 }
 
 static void connect_again(uv_timer_t *timer);
@@ -525,14 +525,14 @@ static void connect_again(uv_timer_t *timer);
 static void on_connected(uv_connect_t *req, int status)
 {
     struct kap_udf_session *s = req->data;
-    if (s->ending)
+    if (s->is_closing)
         return;
     if (status == 0) {
         kap_problem_end(KAP_PROBLEM_UDF_UNREACHABLE, kap_str(s->socket));
-        begin(s);
+        begin_session(s);
         return;
     }
-    atomic_store(&s->unreachable, true);
+    atomic_store(&s->is_unreachable, true);
     if (now_ms(s) - s->began_ms >= s->connect_ms) {
         fail(s, 0, KAP_EIO, "cannot connect to %s: %s", s->socket, uv_strerror(status));
         return;
@@ -544,12 +544,12 @@ static void on_connected(uv_connect_t *req, int status)
 }
 
 /* A pipe that could not connect is of no use any more. */
-static void on_replaced(uv_handle_t *h)
+static void on_failed_pipe_closed(uv_handle_t *h)
 {
     struct kap_udf_session *s = h->data;
     s->handles--;
-    if (s->ending) {
-        destroy_when_over(s);
+    if (s->is_closing) {
+        destroy_if_unused(s);
         return;
     }
     open_pipe(s, &s->from);
@@ -561,16 +561,16 @@ static void connect_again(uv_timer_t *timer)
 {
     struct kap_udf_session *s = timer->data;
     if (!uv_is_closing((uv_handle_t *)&s->from))
-        uv_close((uv_handle_t *)&s->from, on_replaced);
+        uv_close((uv_handle_t *)&s->from, on_failed_pipe_closed);
 }
 
 static void start_on_loop(void *arg)
 {
     struct kap_udf_session *s = arg;
     s->next = s->host->sessions;
-    s->at = &s->host->sessions;
+    s->link = &s->host->sessions;
     if (s->next)
-        s->next->at = &s->next;
+        s->next->link = &s->next;
     s->host->sessions = s;
     (void)uv_timer_init(kap_loop_uv(s->host->loop), &s->timer);
     s->timer.data = s;
@@ -643,10 +643,10 @@ struct kap_udf_session *kap_udf_session_new(struct kap_udf_host *h, const struct
 static void release_on_loop(void *arg)
 {
     struct kap_udf_session *s = arg;
-    s->released = true;
-    if (!s->ending)
-        let_go(s, s->timeout_ms);
-    destroy_when_over(s);
+    s->is_released = true;
+    if (!s->is_closing)
+        begin_close(s, s->timeout_ms);
+    destroy_if_unused(s);
 }
 
 void kap_udf_session_free(struct kap_udf_session *s)
@@ -660,54 +660,54 @@ void kap_udf_session_free(struct kap_udf_session *s)
 }
 
 /* With the lock held: where the next frames go. */
-static struct chunk *open_chunk(struct kap_udf_session *s, enum kap_udf_kind asks)
+static struct chunk *open_chunk(struct kap_udf_session *s, enum kap_udf_kind expected_response)
 {
     struct chunk **at = s->first ? &s->newest->next : &s->first;
-    if (s->first && !s->newest->asks && !asks && s->newest->bytes.n < CHUNK_BYTES)
+    if (s->first && !s->newest->expected_response && !expected_response && s->newest->bytes.n < CHUNK_BYTES)
         return s->newest;
     *at = s->newest = KAP_NEW(struct chunk);
-    s->newest->asks = asks;
+    s->newest->expected_response = expected_response;
     return s->newest;
 }
 
-void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind asks)
+void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind expected_response)
 {
-    atomic_fetch_add(&s->waiting, frames.n);
+    atomic_fetch_add(&s->queued_bytes, frames.n);
     kap_lock(&s->lock);
-    kap_buf_add(&open_chunk(s, asks)->bytes, frames);
-    const bool asleep = !s->awake;
-    s->awake = true;
+    kap_buf_add(&open_chunk(s, expected_response)->bytes, frames);
+    const bool asleep = !s->is_writer_awake;
+    s->is_writer_awake = true;
     kap_unlock(&s->lock);
     if (asleep)
         kap_loop_post(s->host->loop, write_on_loop, s);
 }
 
-size_t kap_udf_session_waiting(struct kap_udf_session *s)
+size_t kap_udf_session_queued_bytes(struct kap_udf_session *s)
 {
-    return atomic_load(&s->waiting);
+    return atomic_load(&s->queued_bytes);
 }
 
-bool kap_udf_session_unreachable(struct kap_udf_session *s)
+bool kap_udf_session_is_unreachable(struct kap_udf_session *s)
 {
-    return atomic_load(&s->unreachable);
+    return atomic_load(&s->is_unreachable);
 }
 
-void kap_udf_session_keepalives(struct kap_udf_session *s)
+void kap_udf_session_pass_keepalives(struct kap_udf_session *s)
 {
     kap_lock(&s->lock);
-    s->keepalives = true;
+    s->passes_keepalives = true;
     kap_unlock(&s->lock);
 }
 
 void kap_udf_session_finish(struct kap_udf_session *s)
 {
     kap_lock(&s->lock);
-    s->finishing = true;
+    s->is_finishing = true;
     kap_unlock(&s->lock);
     kap_loop_post(s->host->loop, write_on_loop, s);
 }
 
-enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err)
+enum kap_status kap_udf_session_receive(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err)
 {
     kap_lock(&s->lock);
     if (frames->n == 0) { /* no copy */
@@ -718,30 +718,30 @@ enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *
         kap_buf_add(frames, kap_buf_str(&s->received));
         kap_buf_reset(&s->received);
     }
-    const bool paused = s->paused, ended = s->ended;
-    s->paused = false;
+    const bool paused = s->is_paused, ended = s->has_ended;
+    s->is_paused = false;
     kap_unlock(&s->lock);
     if (paused)
-        kap_loop_post(s->host->loop, read_again, s);
+        kap_loop_post(s->host->loop, resume_reading, s);
     if (!ended)
         return KAP_OK;
     return s->failure ? kap_fail(err, s->failure->status, "%s", s->failure->msg)
                       : kap_fail(err, KAP_ENOTFOUND, "it has ended");
 }
 
-void kap_udf_session_wait(struct kap_udf_session *s, int64_t most_ns)
+void kap_udf_session_wait(struct kap_udf_session *s, int64_t timeout_ns)
 {
     kap_lock(&s->lock);
-    if (most_ns < INT64_MAX && s->received.n == 0 && !s->ended)
-        (void)kap_cond_wait_for(&s->changed, &s->lock, most_ns);
-    while (most_ns == INT64_MAX && s->received.n == 0 && !s->ended)
+    if (timeout_ns < INT64_MAX && s->received.n == 0 && !s->has_ended)
+        (void)kap_cond_wait_for(&s->changed, &s->lock, timeout_ns);
+    while (timeout_ns == INT64_MAX && s->received.n == 0 && !s->has_ended)
         kap_cond_wait(&s->changed, &s->lock);
     kap_unlock(&s->lock);
 }
 
 /* ---- the host ---- */
 
-static void *run(void *arg)
+static void *run_host(void *arg)
 {
     struct kap_udf_host *h = arg;
     h->loop = kap_loop_new();
@@ -751,14 +751,14 @@ static void *run(void *arg)
     return NULL;
 }
 
-enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_line *line), void *ctx,
+enum kap_status kap_udf_host_new(void (*on_stderr)(void *ctx, const struct kap_udf_line *line), void *ctx,
                                  struct kap_udf_host **ret, struct kap_error *err)
 {
     struct kap_udf_host *h = KAP_NEW(struct kap_udf_host);
-    h->said = said;
+    h->on_stderr = on_stderr;
     h->ctx = ctx;
     sem_init(&h->ready, 0, 0);
-    const int rc = kap_thread_start(&h->thread, "udf", run, h);
+    const int rc = kap_thread_start(&h->thread, "udf", run_host, h);
     if (rc != 0) {
         sem_destroy(&h->ready);
         kap_free(h);
@@ -769,13 +769,13 @@ enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_li
     return KAP_OK;
 }
 
-static void hurry(void *arg)
+static void shorten_grace_periods(void *arg)
 {
     const struct kap_udf_host *h = arg;
     for (struct kap_udf_session *s = h->sessions, *next; s; s = next) {
         next = s->next;
         if (!uv_is_closing((uv_handle_t *)&s->timer))
-            uv_timer_start(&s->timer, on_last_moment, LAST_MS, 0);
+            uv_timer_start(&s->timer, kill_and_close, LAST_MS, 0);
     }
 }
 
@@ -783,10 +783,10 @@ static void shorten_timeouts(void *arg)
 {
     const struct kap_udf_host *h = arg;
     for (struct kap_udf_session *s = h->sessions; s; s = s->next) {
-        if (!s->connected || s->ending || s->timeout_ms <= OVERDUE_MS || uv_is_closing((uv_handle_t *)&s->timer))
+        if (!s->is_connected || s->is_closing || s->timeout_ms <= OVERDUE_MS || uv_is_closing((uv_handle_t *)&s->timer))
             continue;
         s->timeout_ms = OVERDUE_MS;
-        s->heard_ms = s->asked_ms = now_ms(s);
+        s->last_frame_ms = s->requested_ms = now_ms(s);
         uv_timer_start(&s->timer, on_tick, 0, OVERDUE_MS / 2);
     }
 }
@@ -800,7 +800,7 @@ void kap_udf_host_free(struct kap_udf_host *h)
 {
     if (!h)
         return;
-    kap_loop_post(h->loop, hurry, h);
+    kap_loop_post(h->loop, shorten_grace_periods, h);
     kap_loop_stop(h->loop);
     kap_thread_join(h->thread);
     kap_loop_free(h->loop);

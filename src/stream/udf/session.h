@@ -34,7 +34,7 @@ struct kap_udf_line {
 };
 
 /* said: may be NULL. */
-enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_line *line), void *ctx,
+enum kap_status kap_udf_host_new(void (*on_stderr)(void *ctx, const struct kap_udf_line *line), void *ctx,
                                  struct kap_udf_host **ret, struct kap_error *err);
 /* All sessions were freed; processes that do not end within a second are killed. NULL is fine. */
 void kap_udf_host_free(struct kap_udf_host *h);
@@ -48,29 +48,29 @@ struct kap_udf_session_options {
     void (*wake)(void *ctx);   /* there is something to take; NULL: the user waits */
     void *ctx;
 };
-/* Starts it, or begins to connect. kap_udf_session_take() reports errors. */
+/* Starts it, or begins to connect. kap_udf_session_receive() reports errors. */
 struct kap_udf_session *kap_udf_session_new(struct kap_udf_host *h, const struct kap_udf_session_options *options);
 /* Gives it up: its input ends, and its process is killed when it does not end in time. Does not wait; NULL is fine. */
 void kap_udf_session_free(struct kap_udf_session *s);
 
 /* The time of a keepalive that the user puts between its input. Its answer shows the progress of a busy function that emits nothing. */
-enum { KAP_UDF_MARK = -1 };
+enum { KAP_UDF_PROGRESS_TIME = -1 };
 
 /* Whole frames. `asks`: the kind of the answer that has to come within the timeout after the earlier input, or KAP_UDF_NONE. */
-void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind asks);
+void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind expected_response);
 /* Bytes that were sent and did not leave yet. */
-size_t kap_udf_session_waiting(struct kap_udf_session *s);
+size_t kap_udf_session_queued_bytes(struct kap_udf_session *s);
 /* Its socket cannot be reached at present; it is tried again. */
-bool kap_udf_session_unreachable(struct kap_udf_session *s);
+bool kap_udf_session_is_unreachable(struct kap_udf_session *s);
 /* From now on answers to keepalive come out, too: the user sends some of its own. */
-void kap_udf_session_keepalives(struct kap_udf_session *s);
+void kap_udf_session_pass_keepalives(struct kap_udf_session *s);
 /* There is no more input: the UDF may process what it has, and ends. */
 void kap_udf_session_finish(struct kap_udf_session *s);
 
 /* Appends the frames that have arrived. KAP_OK: it continues. KAP_ENOTFOUND: it has ended normally. Any other
  * status: it has failed; the text says why. */
-enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err);
+enum kap_status kap_udf_session_receive(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err);
 /* Returns when there is something to take or it has ended, and after `most_ns` at the latest (INT64_MAX: no limit). */
-void kap_udf_session_wait(struct kap_udf_session *s, int64_t most_ns);
+void kap_udf_session_wait(struct kap_udf_session *s, int64_t timeout_ns);
 
 #endif

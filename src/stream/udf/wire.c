@@ -39,7 +39,7 @@ static void write_frame(struct kap_buf *out, const Kap__Udf__Request *m)
     out->n += n;
 }
 
-static Kap__Udf__Request request(enum kap_udf_kind kind)
+static Kap__Udf__Request make_request(enum kap_udf_kind kind)
 {
     Kap__Udf__Request m = KAP__UDF__REQUEST__INIT;
     m.message_case = (Kap__Udf__Request__MessageCase)kind;
@@ -49,7 +49,7 @@ static Kap__Udf__Request request(enum kap_udf_kind kind)
 void kap_udf_write_info(struct kap_buf *out)
 {
     Kap__Udf__Empty empty = KAP__UDF__EMPTY__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_INFO);
+    Kap__Udf__Request m = make_request(KAP_UDF_INFO);
     m.info = &empty;
     write_frame(out, &m);
 }
@@ -57,7 +57,7 @@ void kap_udf_write_info(struct kap_buf *out)
 void kap_udf_write_snapshot(struct kap_buf *out)
 {
     Kap__Udf__Empty empty = KAP__UDF__EMPTY__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_SNAPSHOT);
+    Kap__Udf__Request m = make_request(KAP_UDF_SNAPSHOT);
     m.snapshot = &empty;
     write_frame(out, &m);
 }
@@ -65,7 +65,7 @@ void kap_udf_write_snapshot(struct kap_buf *out)
 void kap_udf_write_restore(struct kap_buf *out, struct kap_str state)
 {
     Kap__Udf__Snapshot snapshot = KAP__UDF__SNAPSHOT__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_RESTORE);
+    Kap__Udf__Request m = make_request(KAP_UDF_RESTORE);
     snapshot.state = kap_pb(state);
     m.restore = &snapshot;
     write_frame(out, &m);
@@ -74,13 +74,13 @@ void kap_udf_write_restore(struct kap_buf *out, struct kap_str state)
 void kap_udf_write_keepalive(struct kap_buf *out, int64_t time)
 {
     Kap__Udf__Keepalive keepalive = KAP__UDF__KEEPALIVE__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_KEEPALIVE);
+    Kap__Udf__Request m = make_request(KAP_UDF_KEEPALIVE);
     keepalive.time = time;
     m.keepalive = &keepalive;
     write_frame(out, &m);
 }
 
-static Kap__Udf__Argument *argument(struct kap_arena *arena, const struct kap_value *v)
+static Kap__Udf__Argument *encode_argument(struct kap_arena *arena, const struct kap_value *v)
 {
     Kap__Udf__Argument *a = KAP_ARENA_NEW(arena, Kap__Udf__Argument);
     kap__udf__argument__init(a);
@@ -119,7 +119,7 @@ void kap_udf_write_init(struct kap_buf *out, const struct kap_udf_option *option
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     Kap__Udf__Init init = KAP__UDF__INIT__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_INIT);
+    Kap__Udf__Request m = make_request(KAP_UDF_INIT);
     init.task = kap_pb(task);
     init.node = kap_pb(node);
     init.options = KAP_ARENA_ARRAY(arena, Kap__Udf__Option *, n + 1);
@@ -129,7 +129,7 @@ void kap_udf_write_init(struct kap_buf *out, const struct kap_udf_option *option
         o->name = kap_pb(options[i].name);
         o->arguments = KAP_ARENA_ARRAY(arena, Kap__Udf__Argument *, options[i].n + 1);
         for (size_t k = 0; k < options[i].n; k++)
-            o->arguments[o->n_arguments++] = argument(arena, &options[i].values[k]);
+            o->arguments[o->n_arguments++] = encode_argument(arena, &options[i].values[k]);
     }
     m.init = &init;
     write_frame(out, &m);
@@ -150,18 +150,18 @@ static bool is_utf8(struct kap_str s)
 /* One message being put together. */
 struct writing {
     struct kap_arena *arena;
-    bool odd; /* some text is not UTF-8 */
+    bool has_invalid_utf8; /* some text is not UTF-8 */
 };
 
-static ProtobufCBinaryData text(struct writing *w, struct kap_str s)
+static ProtobufCBinaryData encode_text(struct writing *w, struct kap_str s)
 {
-    w->odd = w->odd || !is_utf8(s);
+    w->has_invalid_utf8 = w->has_invalid_utf8 || !is_utf8(s);
     return kap_pb(s);
 }
 
-static ProtobufCBinaryData name(struct writing *w, const struct kap_sym *s)
+static ProtobufCBinaryData encode_name(struct writing *w, const struct kap_sym *s)
 {
-    return s ? text(w, kap_sym_str(s)) : kap_pb(KAP_STR(""));
+    return s ? encode_text(w, kap_sym_str(s)) : kap_pb(KAP_STR(""));
 }
 
 static Kap__Udf__TextEntry **write_tags(struct writing *w, const struct kap_tags *tags, size_t *ret_n)
@@ -170,8 +170,8 @@ static Kap__Udf__TextEntry **write_tags(struct writing *w, const struct kap_tags
     Kap__Udf__TextEntry *v = KAP_ARENA_ARRAY(w->arena, Kap__Udf__TextEntry, tags->n + 1);
     for (uint32_t i = 0; i < tags->n; i++) {
         kap__udf__text_entry__init(&v[i]);
-        v[i].key = name(w, tags->v[i].key);
-        v[i].value = text(w, tags->v[i].val);
+        v[i].key = encode_name(w, tags->v[i].key);
+        v[i].value = encode_text(w, tags->v[i].val);
         list[i] = &v[i];
     }
     *ret_n = tags->n;
@@ -179,33 +179,35 @@ static Kap__Udf__TextEntry **write_tags(struct writing *w, const struct kap_tags
 }
 
 /* One more entry of a list, which is made when its first one comes, for at most `room` of them. */
-static void *add_entry(struct writing *w, const ProtobufCMessageDescriptor *type, void *list, size_t *n, size_t room)
+static void *add_entry(struct writing *w, const ProtobufCMessageDescriptor *type, void *list, size_t *n,
+                       size_t capacity)
 {
     void **at = list, *entry = kap_arena_alloc(w->arena, type->sizeof_message);
     protobuf_c_message_init(type, entry);
     if (!*at)
-        *at = KAP_ARENA_ARRAY(w->arena, void *, room);
+        *at = KAP_ARENA_ARRAY(w->arena, void *, capacity);
     ((void **)*at)[(*n)++] = entry;
     return entry;
 }
 
-static void write_field(struct writing *w, Kap__Udf__Point *m, const struct kap_field *f, size_t room)
+static void write_field(struct writing *w, Kap__Udf__Point *m, const struct kap_field *f, size_t capacity)
 {
-    const ProtobufCBinaryData key = name(w, f->key);
+    const ProtobufCBinaryData key = encode_name(w, f->key);
     if (f->v.type == KAP_FLOAT) {
-        Kap__Udf__DoubleEntry *e = add_entry(w, &kap__udf__double_entry__descriptor, &m->doubles, &m->n_doubles, room);
+        Kap__Udf__DoubleEntry *e = add_entry(w, &kap__udf__double_entry__descriptor, &m->doubles, &m->n_doubles,
+                                             capacity);
         e->key = key;
         e->value = f->v.f;
     } else if (f->v.type == KAP_INT) {
-        Kap__Udf__IntEntry *e = add_entry(w, &kap__udf__int_entry__descriptor, &m->ints, &m->n_ints, room);
+        Kap__Udf__IntEntry *e = add_entry(w, &kap__udf__int_entry__descriptor, &m->ints, &m->n_ints, capacity);
         e->key = key;
         e->value = f->v.i;
     } else if (f->v.type == KAP_STRING) {
-        Kap__Udf__TextEntry *e = add_entry(w, &kap__udf__text_entry__descriptor, &m->strings, &m->n_strings, room);
+        Kap__Udf__TextEntry *e = add_entry(w, &kap__udf__text_entry__descriptor, &m->strings, &m->n_strings, capacity);
         e->key = key;
-        e->value = text(w, f->v.s);
+        e->value = encode_text(w, f->v.s);
     } else if (f->v.type == KAP_BOOL) {
-        Kap__Udf__BoolEntry *e = add_entry(w, &kap__udf__bool_entry__descriptor, &m->bools, &m->n_bools, room);
+        Kap__Udf__BoolEntry *e = add_entry(w, &kap__udf__bool_entry__descriptor, &m->bools, &m->n_bools, capacity);
         e->key = key;
         e->value = f->v.b;
     }
@@ -220,7 +222,7 @@ static void write_fields(struct writing *w, Kap__Udf__Point *m, const struct kap
 static enum kap_status write_data(struct writing *w, struct kap_buf *out, const Kap__Udf__Request *m,
                                   struct kap_error *err)
 {
-    if (w->odd)
+    if (w->has_invalid_utf8)
         return kap_fail(err, KAP_EINVAL, "it holds text that is not UTF-8, which UDFs cannot take");
     write_frame(out, m);
     return KAP_OK;
@@ -231,17 +233,17 @@ enum kap_status kap_udf_write_point(struct kap_buf *out, const struct kap_point 
 {
     struct writing w = { .arena = scratch };
     Kap__Udf__Point point = KAP__UDF__POINT__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_POINT);
+    Kap__Udf__Request m = make_request(KAP_UDF_POINT);
     const struct kap_dims *dims = p->group->dims;
     point.time = p->time_ns;
-    point.name = name(&w, p->name);
-    point.database = name(&w, p->db);
-    point.retention_policy = name(&w, p->rp);
-    point.group = text(&w, kap_group_id(p->group));
+    point.name = encode_name(&w, p->name);
+    point.database = encode_name(&w, p->db);
+    point.retention_policy = encode_name(&w, p->rp);
+    point.group = encode_text(&w, kap_group_id(p->group));
     point.by_name = dims->by_name;
     point.dimensions = KAP_ARENA_ARRAY(scratch, ProtobufCBinaryData, dims->n + 1);
     for (uint32_t i = 0; i < dims->n; i++)
-        point.dimensions[point.n_dimensions++] = name(&w, dims->names[i]);
+        point.dimensions[point.n_dimensions++] = encode_name(&w, dims->names[i]);
     point.tags = write_tags(&w, p->tags, &point.n_tags);
     write_fields(&w, &point, p->fields, p->nfields);
     m.point = &point;
@@ -253,9 +255,9 @@ enum kap_status kap_udf_write_begin(struct kap_buf *out, const struct kap_batch_
 {
     struct writing w = { .arena = scratch };
     Kap__Udf__Begin begin = KAP__UDF__BEGIN__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_BEGIN);
-    begin.name = name(&w, b->name);
-    begin.group = text(&w, kap_group_id(b->group));
+    Kap__Udf__Request m = make_request(KAP_UDF_BEGIN);
+    begin.name = encode_name(&w, b->name);
+    begin.group = encode_text(&w, kap_group_id(b->group));
     begin.tags = write_tags(&w, b->group->tags, &begin.n_tags);
     begin.size = b->size_hint;
     begin.by_name = b->group->dims->by_name;
@@ -268,9 +270,9 @@ enum kap_status kap_udf_write_batch_point(struct kap_buf *out, const struct kap_
 {
     struct writing w = { .arena = scratch };
     Kap__Udf__Point point = KAP__UDF__POINT__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_POINT);
+    Kap__Udf__Request m = make_request(KAP_UDF_POINT);
     point.time = p->time_ns;
-    point.group = text(&w, kap_group_id(p->group));
+    point.group = encode_text(&w, kap_group_id(p->group));
     point.tags = write_tags(&w, p->tags ? p->tags : p->group->tags, &point.n_tags);
     write_fields(&w, &point, p->fields, p->nfields);
     m.point = &point;
@@ -282,9 +284,9 @@ enum kap_status kap_udf_write_end(struct kap_buf *out, const struct kap_batch_be
 {
     struct writing w = { .arena = scratch };
     Kap__Udf__End end = KAP__UDF__END__INIT;
-    Kap__Udf__Request m = request(KAP_UDF_END);
-    end.name = name(&w, b->name);
-    end.group = text(&w, kap_group_id(b->group));
+    Kap__Udf__Request m = make_request(KAP_UDF_END);
+    end.name = encode_name(&w, b->name);
+    end.group = encode_text(&w, kap_group_id(b->group));
     end.tmax = b->time_ns;
     end.tags = write_tags(&w, b->group->tags, &end.n_tags);
     end.by_name = b->group->dims->by_name;
@@ -308,7 +310,7 @@ static size_t get_varint(struct kap_str in, uint64_t *ret)
     return 0;
 }
 
-enum kap_status kap_udf_frame(struct kap_str in, size_t *ret_bytes, struct kap_error *err)
+enum kap_status kap_udf_find_frame(struct kap_str in, size_t *ret_bytes, struct kap_error *err)
 {
     uint64_t n = 0;
     const size_t head = get_varint(in, &n);
@@ -321,7 +323,7 @@ enum kap_status kap_udf_frame(struct kap_str in, size_t *ret_bytes, struct kap_e
     return KAP_OK;
 }
 
-static struct kap_str body_of(struct kap_str frame)
+static struct kap_str get_frame_body(struct kap_str frame)
 {
     uint64_t n;
     const size_t head = get_varint(frame, &n);
@@ -329,10 +331,10 @@ static struct kap_str body_of(struct kap_str frame)
 }
 
 /* A message has one field, whose number is its kind. */
-enum kap_udf_kind kap_udf_kind_of(struct kap_str frame)
+enum kap_udf_kind kap_udf_peek_kind(struct kap_str frame)
 {
     uint64_t key = 0;
-    (void)get_varint(body_of(frame), &key);
+    (void)get_varint(get_frame_body(frame), &key);
     const uint64_t kind = key >> 3;
     return (kind >= KAP_UDF_INFO && kind <= KAP_UDF_ERROR) || (kind >= KAP_UDF_BEGIN && kind <= KAP_UDF_END)
                ? (enum kap_udf_kind)kind
@@ -393,7 +395,7 @@ static void read_tags(Kap__Udf__TextEntry *const *list, size_t n, struct kap_are
         ret->tags[ret->ntags++] = (struct kap_tag){ kap_sym(kap_pb_str(list[i]->key)), kap_pb_str(list[i]->value) };
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
@@ -404,20 +406,20 @@ static void read_dims(const Kap__Udf__Point *m, struct kap_arena *arena, struct 
     ret->names = KAP_ARENA_ARRAY(arena, const struct kap_sym *, m->n_dimensions + 1);
     for (size_t i = 0; i < m->n_dimensions; i++)
         ret->names[i] = kap_sym(kap_pb_str(m->dimensions[i]));
-    qsort((void *)ret->names, m->n_dimensions, sizeof *ret->names, by_name);
+    qsort((void *)ret->names, m->n_dimensions, sizeof *ret->names, compare_names);
     for (size_t i = 0; i < m->n_dimensions; i++)
         if (ret->n == 0 || ret->names[ret->n - 1] != ret->names[i])
             ret->names[ret->n++] = ret->names[i];
 }
 
-struct ranked { /* of fields with one key that comes last counts */
+struct ranked_field { /* of fields with one key that comes last counts */
     struct kap_field f;
     size_t rank;
 };
 
-static int by_key(const void *a, const void *b)
+static int compare_fields(const void *a, const void *b)
 {
-    const struct ranked *x = a, *y = b;
+    const struct ranked_field *x = a, *y = b;
     const int order = kap_sym_cmp(x->f.key, y->f.key);
     return order ? order : x->rank < y->rank ? -1 : x->rank > y->rank;
 }
@@ -425,11 +427,11 @@ static int by_key(const void *a, const void *b)
 static void read_fields(const Kap__Udf__Point *m, struct kap_arena *arena, struct kap_point *ret)
 {
     const size_t most = m->n_strings + m->n_ints + m->n_doubles + m->n_bools;
-    struct ranked *all = KAP_ARENA_ARRAY(arena, struct ranked, most + 1);
+    struct ranked_field *all = KAP_ARENA_ARRAY(arena, struct ranked_field, most + 1);
     size_t n = 0;
 #define TAKE(list, value_of) \
     for (size_t i = 0; i < m->n_##list; i++, n++) \
-    all[n] = (struct ranked){ { kap_sym(kap_pb_str(m->list[i]->key)), value_of(m->list[i]->value) }, n }
+    all[n] = (struct ranked_field){ { kap_sym(kap_pb_str(m->list[i]->key)), value_of(m->list[i]->value) }, n }
 #define TEXT(v) kap_value_s(kap_pb_str(v))
     TAKE(strings, TEXT);
     TAKE(ints, kap_value_i);
@@ -437,7 +439,7 @@ static void read_fields(const Kap__Udf__Point *m, struct kap_arena *arena, struc
     TAKE(bools, kap_value_b);
 #undef TEXT
 #undef TAKE
-    qsort(all, n, sizeof *all, by_key);
+    qsort(all, n, sizeof *all, compare_fields);
     struct kap_field *fields = KAP_ARENA_ARRAY(arena, struct kap_field, n + 1);
     for (size_t i = 0; i < n; i++)
         if (i + 1 == n || all[i].f.key != all[i + 1].f.key)
@@ -479,7 +481,7 @@ static void read_end(const Kap__Udf__End *m, struct kap_arena *arena, struct kap
 enum kap_status kap_udf_read(struct kap_str frame, struct kap_arena *arena, struct kap_udf_message *ret,
                              struct kap_error *err)
 {
-    const struct kap_str body = body_of(frame);
+    const struct kap_str body = get_frame_body(frame);
     struct reading r = { arena, KAP_MIN(LEAST_BYTES + body.n * BYTES_PER_BYTE, MOST_BYTES) };
     ProtobufCAllocator allocator = { reading_alloc, reading_free, &r };
     const Kap__Udf__Response *m = kap__udf__response__unpack(&allocator, body.n, (const uint8_t *)body.p);

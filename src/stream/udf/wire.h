@@ -53,9 +53,9 @@ enum kap_status kap_udf_write_end(struct kap_buf *out, const struct kap_batch_be
 /* ---- from the UDF ---- */
 
 /* The first frame of `in`. KAP_OK with a length of 0: it is not all there yet. KAP_ELIMIT: it is too long. */
-enum kap_status kap_udf_frame(struct kap_str in, size_t *ret_bytes, struct kap_error *err);
+enum kap_status kap_udf_find_frame(struct kap_str in, size_t *ret_bytes, struct kap_error *err);
 /* Its kind, without reading the rest; KAP_UDF_NONE: not known. */
-enum kap_udf_kind kap_udf_kind_of(struct kap_str frame);
+enum kap_udf_kind kap_udf_peek_kind(struct kap_str frame);
 
 struct kap_udf_info_option {
     struct kap_str name;

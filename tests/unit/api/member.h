@@ -46,12 +46,12 @@ static void ignore_definition(void *ctx, const struct kap_catalog_entry *e, bool
 
 static void pass_members(void *ctx, const struct kap_member_life *members, size_t n)
 {
-    kap_alerts_members(((struct kap_api *)ctx)->alerts, members, n);
+    kap_alerts_set_members(((struct kap_api *)ctx)->alerts, members, n);
 }
 
 static void pass_message(void *ctx, struct kap_str from, struct kap_str bytes)
 {
-    kap_alerts_message(((struct kap_api *)ctx)->alerts, from, bytes);
+    kap_alerts_receive_message(((struct kap_api *)ctx)->alerts, from, bytes);
 }
 
 static void open_membership(struct test_member *m)
@@ -62,7 +62,7 @@ static void open_membership(struct test_member *m)
     const struct kap_cluster_io io = { .ctx = &m->api,
                                        .definition_changed = ignore_definition,
                                        .members_changed = pass_members,
-                                       .delivery_message = pass_message,
+                                       .replog_message = pass_message,
                                        .before_removal = ignore_removal,
                                        .detached = ignore_event,
                                        .removed = ignore_event,
@@ -75,7 +75,8 @@ static void open_membership(struct test_member *m)
 static void open_member(struct test_member *m)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const char *rpc = kap_arena_printf(arena, "KAPACITOR_RPC_BIND_ADDRESS=127.0.0.1%s", kap_cluster_free_port(arena).p);
+    const char *rpc = kap_arena_printf(arena, "KAPACITOR_RPC_BIND_ADDRESS=127.0.0.1%s",
+                                       kap_cluster_find_free_port(arena).p);
     const char *const env[] = { "KAPACITOR_CLUSTER_BIND_ADDRESS=127.0.0.1:0", rpc, NULL };
     const struct kap_config_args args = {
         .path = "/dev/null", .env = env, .handlers = kap_handler_types, .strict = true
@@ -99,7 +100,7 @@ static void open_member(struct test_member *m)
     OK(kap_alerts_open(a->alerts, &err), &err);
     a->topics = kap_alerts_topics(a->alerts);
     a->disk = kap_disk_new(
-        &(struct kap_disk_options){ m->loop, clock, m->data_dir, kap_alerts_store_fails, a->alerts });
+        &(struct kap_disk_options){ m->loop, clock, m->data_dir, kap_alerts_is_store_failing, a->alerts });
     open_membership(m);
     kap_cluster_start(a->cluster);
     kap_alerts_start(a->alerts, a->cluster);

@@ -18,7 +18,7 @@
 #endif
 
 /* Two headers define these names, each with its own value. This file uses neither. */
-#undef KAP_HTTP_REPLY_BYTES
+#undef KAP_HTTP_RESPONSE_BYTES
 #undef KAP_HTTP_TIMEOUT_NS
 #include "cluster/membership/http_client.h"
 
@@ -110,7 +110,7 @@ TEST(handlers_that_use_http_verify_the_name)
 static void write_to_channel(struct server *s, bool skip_verify, struct kap_error *err)
 {
     const struct kap_channel_options options = {
-        .address = format_address("", s), .tls = true, .skip_verify = skip_verify, .timeout_ns = KAP_MINUTE
+        .address = format_address("", s), .uses_tls = true, .skip_verify = skip_verify, .timeout_ns = KAP_MINUTE
     };
     struct kap_channel *c = NULL;
     char first;

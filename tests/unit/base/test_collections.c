@@ -164,7 +164,7 @@ TEST(a_table_finds_what_is_in_it)
     struct kap_table t = { 0 };
     size_t n = 0, seen = 0;
     for (int i = 0; i < THINGS; i++) {
-        things[i] = i % 2 ? kap_small_take(sizeof(int)) : &others[i];
+        things[i] = i % 2 ? kap_small_alloc_paged(sizeof(int)) : &others[i];
         *things[i] = i;
     }
     for (int i = 0; i < 20000; i++) {
@@ -186,13 +186,13 @@ TEST(a_table_finds_what_is_in_it)
     for (size_t i = 0; (thing = kap_table_next(&t, &i)); seen++)
         assert_true(there[*thing]);
     assert_true(seen == n);
-    assert_in_range(t.nplaces, n, 4 * THINGS);
+    assert_in_range(t.nslots, n, 4 * THINGS);
     for (size_t i = 0; (thing = kap_table_next(&t, &i));)
         kap_table_remove(&t, (uint64_t)*thing % HASHES, thing);
     kap_table_fit(&t);
-    assert_true(t.n == 0 && t.nplaces <= 8 && !t.others);
+    assert_true(t.n == 0 && t.nslots <= 8 && !t.others);
     for (int i = 1; i < THINGS; i += 2)
-        kap_small_give(things[i]);
+        kap_small_free_paged(things[i]);
     kap_table_done(&t);
 }
 
@@ -213,9 +213,9 @@ TEST(small_things_lie_close_together_and_give_their_pages_back)
         const unsigned char mark = (unsigned char)(k % 251);
         for (size_t at = 0; at < things[k].n; at++)
             assert_int_equal(things[k].p[at], mark);
-        kap_small_give(things[k].p);
+        kap_small_free_paged(things[k].p);
         things[k].n = i < 9 * THINGS ? kap_random_below(&r, i % 3 ? 100 : LARGEST) : 0;
-        things[k].p = things[k].n ? kap_small_take(things[k].n) : NULL;
+        things[k].p = things[k].n ? kap_small_alloc_paged(things[k].n) : NULL;
         assert_int_equal((uintptr_t)things[k].p % 8, 0);
         if (things[k].n)
             memset(things[k].p, mark, things[k].n);
@@ -224,7 +224,7 @@ TEST(small_things_lie_close_together_and_give_their_pages_back)
         held += things[k].n <= 512 ? things[k].n : 0;
     assert_in_range(kap_small_bytes() - before, held, 4 * held);
     for (int k = 0; k < THINGS; k++)
-        kap_small_give(things[k].p);
+        kap_small_free_paged(things[k].p);
     assert_in_range(kap_small_bytes(), 0, before + (1 << 20)); /* a page of each size */
 }
 

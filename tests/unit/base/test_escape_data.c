@@ -8,7 +8,7 @@ static void check_text(const char *text, const char *value, const char *want)
 {
     struct kap_arena *arena = kap_arena_new();
     const struct kap_str values[] = { kap_str(value), KAP_STR("other") };
-    STR_EQ(kap_from_data_text(kap_str(text), values, 2, marks, arena), want);
+    STR_EQ(kap_escape_data_in_text(kap_str(text), values, 2, marks, arena), want);
     kap_arena_free(arena);
 }
 
@@ -29,7 +29,7 @@ static void check_url(const char *pattern, const char *url, const char *value, c
 {
     struct kap_arena *arena = kap_arena_new();
     const struct kap_str v = kap_str(value);
-    STR_EQ(kap_from_data_url(kap_str(url), kap_str(pattern), &v, 1, arena), want);
+    STR_EQ(kap_escape_data_in_url(kap_str(url), kap_str(pattern), &v, 1, arena), want);
     kap_arena_free(arena);
 }
 

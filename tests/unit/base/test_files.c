@@ -26,13 +26,14 @@ TEST(links_stay_and_devices_are_never_replaced)
     fclose(f);
     assert_int_equal(symlink("file", link), 0);
     assert_int_equal(mkfifo(pipe, 0600), 0);
-    KAP_AUTO_FREE char *of_file = kap_place_of(file), *of_link = kap_place_of(link), *of_fresh = kap_place_of(fresh);
+    KAP_AUTO_FREE char *of_file = kap_resolve_file_to_replace(file), *of_link = kap_resolve_file_to_replace(link),
+                       *of_fresh = kap_resolve_file_to_replace(fresh);
     assert_string_equal(of_file, file);
     assert_string_equal(of_link, file);
     assert_string_equal(of_fresh, fresh);
-    assert_null(kap_place_of(pipe));
-    assert_null(kap_place_of(folder));
-    assert_null(kap_place_of("/dev/null"));
+    assert_null(kap_resolve_file_to_replace(pipe));
+    assert_null(kap_resolve_file_to_replace(folder));
+    assert_null(kap_resolve_file_to_replace("/dev/null"));
     unlink(file);
     unlink(link);
     unlink(pipe);

@@ -114,7 +114,7 @@ TEST(words_of_answers)
         { "", "" },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++)
-        assert_true(kap_str_is(kap_http_words(kap_str(cases[i][0])), cases[i][1]));
+        assert_true(kap_str_is(kap_http_error_text(kap_str(cases[i][0])), cases[i][1]));
 }
 
 /* What a Kubernetes secret or a block of YAML ends with is no part of a header, and never the end of all headers. */

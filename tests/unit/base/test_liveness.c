@@ -4,7 +4,7 @@
 
 static struct kap_member_life without_link(enum kap_gossip_status gossip, unsigned hard_failures)
 {
-    return kap_life_judge(
+    return kap_life_evaluate(
         KAP_STR("b"), (struct kap_life_signs){ .gossip = gossip, .has_link = true, .hard_failures = hard_failures });
 }
 
@@ -33,7 +33,7 @@ TEST(a_member_that_was_down_before_our_start_loses_its_tasks)
 {
     struct kap_life_signs signs = { .gossip = KAP_GOSSIP_UNSEEN, .has_link = true, .is_starting = true };
     for (signs.hard_failures = 0; signs.hard_failures < 4; signs.hard_failures++) {
-        assert_true(kap_life_keeps_tasks(kap_life_judge(KAP_STR("b"), signs).life, true));
+        assert_true(kap_life_keeps_tasks(kap_life_evaluate(KAP_STR("b"), signs).life, true));
         assert_false(kap_life_keeps_tasks(without_link(KAP_GOSSIP_UNSEEN, signs.hard_failures).life, false));
     }
 }

@@ -57,7 +57,7 @@ TEST(a_second_after_the_other)
     int64_t missed;
     for (int64_t now = 5 * KAP_S; now < 10 * KAP_S; now += KAP_S)
         for (int i = 0; i < 12; i++) {
-            assert_int_equal(kap_log_may(&limit, now + i, &missed), i < KAP_LOG_BURST);
+            assert_int_equal(kap_log_limit_allows(&limit, now + i, &missed), i < KAP_LOG_BURST);
             assert_int_equal(missed, i == 0 && now > 5 * KAP_S ? 2 : 0);
         }
 }

@@ -64,7 +64,7 @@ TEST_WITH(a_check_ends_what_it_has_not_found, reset_list, reset_list)
     kap_problem_raise(KAP_PROBLEM_MEMBER_DOWN, KAP_STR("m"), "x");
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, KAP_STR("a"), "x");
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, KAP_STR("b"), "x");
-    const uint64_t mark = kap_problems_take_mark();
+    const uint64_t mark = kap_problems_new_generation();
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, KAP_STR("b"), "y");
     kap_problems_end_older(KAP_PROBLEM_TASK_FAILS, mark);
     check_list("m=x@100 b=y@100");

@@ -44,7 +44,7 @@ TEST(goes_on_evenly)
     assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-steady-XXXXXX")));
     struct kap_steady s = kap_steady_open(folder, &fake_clock);
     assert_int_equal(kap_steady_now(&s), wall); /* as earlier versions dated what is there */
-    assert_true(kap_steady_keep(&s, folder));
+    assert_true(kap_steady_save(&s, folder));
     const int64_t came = kap_steady_now(&s);
 
     wall += 240 * KAP_HOUR; /* the clock is set */
@@ -57,13 +57,13 @@ TEST(goes_on_evenly)
     s = kap_steady_open(folder, &fake_clock);
     assert_int_equal(kap_steady_now(&s) - came, 2 * KAP_MINUTE);
 
-    assert_true(kap_steady_keep(&s, folder));
+    assert_true(kap_steady_save(&s, folder));
     pass(KAP_HOUR);
     restart_system();
     s = kap_steady_open(folder, &fake_clock);
     assert_int_equal(kap_steady_now(&s) - came, 2 * KAP_MINUTE + KAP_HOUR);
 
-    assert_true(kap_steady_keep(&s, folder));
+    assert_true(kap_steady_save(&s, folder));
     wall = KAP_HOUR; /* a machine that does not know the time at its start */
     restart_system();
     s = kap_steady_open(folder, &fake_clock);

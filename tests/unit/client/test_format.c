@@ -169,9 +169,9 @@ TEST(cells_stay_in_their_column)
 {
     static const struct kap_text_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
     struct kap_text_table *t = kap_text_table_new(columns, 2);
-    kap_text_table_row(t, (const char *const[]){ "東京 🔥", "x" });
-    kap_text_table_row(t, (const char *const[]){ "e\xcc\x81", "y" });
-    kap_text_table_row(t, (const char *const[]){ "a\n\x1b[2J", "K\xf6ln" });
+    kap_text_table_add_row(t, (const char *const[]){ "東京 🔥", "x" });
+    kap_text_table_add_row(t, (const char *const[]){ "e\xcc\x81", "y" });
+    kap_text_table_add_row(t, (const char *const[]){ "a\n\x1b[2J", "K\xf6ln" });
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_text_table_print(t, &out);
     STR_EQ(kap_buf_str(&out), "A          B\n東京 🔥    x\ne\xcc\x81          y\na\\n\\x1b[2J K\xef\xbf\xbdln\n");
@@ -182,7 +182,7 @@ TEST(widths_count_characters)
 {
     static const struct kap_text_column columns[] = { { "A", 0, false, false }, { "B", 0, false, false } };
     struct kap_text_table *t = kap_text_table_new(columns, 2);
-    kap_text_table_row(t, (const char *const[]){ "\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87", "x" });
+    kap_text_table_add_row(t, (const char *const[]){ "\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87", "x" });
     struct kap_buf out = { 0 };
     kap_text_table_print(t, &out);
     STR_EQ(kap_buf_str(&out), "A    B\n\xc5\xbc\xc3\xb3\xc5\x82\xc4\x87 x\n");

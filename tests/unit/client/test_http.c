@@ -93,11 +93,11 @@ TEST(one_client_makes_many_calls)
     check(c, "DELETE", "/nothing", NULL, "");
     json_t *v = NULL;
     struct kap_error err;
-    OK(kap_client_json(c, "GET", "/echo/z", NULL, &v, &err), &err);
+    OK(kap_client_call_json(c, "GET", "/echo/z", NULL, &v, &err), &err);
     assert_int_equal(json_array_size(v), 5);
     json_decref(v);
     v = NULL;
-    OK(kap_client_json(c, "DELETE", "/nothing", NULL, &v, &err), &err);
+    OK(kap_client_call_json(c, "DELETE", "/nothing", NULL, &v, &err), &err);
     assert_null(v);
     kap_client_free(c);
 }
@@ -126,7 +126,7 @@ TEST(failures_say_what_the_server_said)
     assert_int_equal(err.status, KAP_ENOTFOUND);
     FAILS(kap_client_call(c, "GET", "/plain", NULL, NULL, &err), &err, "broken");
     json_t *v = NULL;
-    assert_int_equal(kap_client_json(c, "GET", "/page", NULL, &v, &err), KAP_EIO);
+    assert_int_equal(kap_client_call_json(c, "GET", "/page", NULL, &v, &err), KAP_EIO);
     assert_non_null(strstr(err.msg, "is it a Kapacitor server?"));
     kap_client_free(c);
     c = client("http://root:a/b?c#d@127.0.0.1:1?p=secret");

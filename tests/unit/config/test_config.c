@@ -97,7 +97,7 @@ TEST(an_empty_file_gives_the_defaults)
     assert_int_equal(alert->delay_per_member_ns, 10 * KAP_S);
     assert_int_equal(n, 1);
     assert_true(kap_str_is(influxdb[0].urls.v[0], "http://localhost:8086"));
-    assert_false(kap_config_given(c, "influxdb"));
+    assert_false(kap_config_is_given(c, "influxdb"));
     assert_null(kap_config_section(c, "nosuch"));
     kap_config_free(c);
 }
@@ -365,7 +365,7 @@ TEST(secrets_within_urls_and_headers_are_hidden)
     };
     for (size_t i = 0; i < KAP_COUNT(urls); i++) {
         KAP_AUTO_BUF struct kap_buf shown = { 0 };
-        kap_config_hide(kap_str(urls[i][0]), &shown);
+        kap_config_redact_url(kap_str(urls[i][0]), &shown);
         assert_string_equal(shown.n ? shown.p : "", urls[i][1]);
     }
     struct kap_config *c = load("[[httppost]]\nendpoint='e'\nurl='http://u:pw@x'\n"
@@ -386,13 +386,13 @@ TEST(secrets_within_urls_and_headers_are_hidden)
 TEST(addresses_for_others)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_config_advertise(KAP_STR(""), KAP_STR(":9090"), KAP_STR("serverA"), &b);
+    kap_config_advertised_address(KAP_STR(""), KAP_STR(":9090"), KAP_STR("serverA"), &b);
     assert_string_equal(b.p, "serverA:9090");
     kap_buf_reset(&b);
-    kap_config_advertise(KAP_STR("x:1"), KAP_STR("[::]:9090"), KAP_STR("serverA"), &b);
+    kap_config_advertised_address(KAP_STR("x:1"), KAP_STR("[::]:9090"), KAP_STR("serverA"), &b);
     assert_string_equal(b.p, "x:1");
     kap_buf_reset(&b);
-    kap_config_advertise(KAP_STR(""), KAP_STR("[::]:9091"), KAP_STR("h"), &b);
+    kap_config_advertised_address(KAP_STR(""), KAP_STR("[::]:9091"), KAP_STR("h"), &b);
     assert_string_equal(b.p, "h:9091");
 }
 
@@ -669,7 +669,7 @@ TEST(printed_secrets_of_files_are_their_files)
     KAP_AUTO_FREE char *line = kap_asprintf("\nshared-secret-file = \"%s\"\n", secret);
     KAP_AUTO_BUF struct kap_buf people = { 0 }, whole = { 0 };
     struct kap_config *c = load(text, NULL);
-    kap_config_print_files(c, &people);
+    kap_config_print_with_paths(c, &people);
     kap_config_print(c, &whole);
     assert_null(strstr(people.p, "s3cr3t"));
     assert_non_null(strstr(people.p, line));

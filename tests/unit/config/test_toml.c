@@ -86,7 +86,7 @@ TEST(reads_tables_and_arrays)
     const struct kap_toml *z = get(get(t, "a"), "z");
     assert_int_equal(get(get(get(z, "r"), "m"), "n")->i, 2);
     const struct kap_toml *s = get(t, "s");
-    assert_true(s->of_tables);
+    assert_true(s->is_table_array);
     assert_int_equal(s->nitems, 2);
     assert_int_equal(get(get(s->items[0], "t"), "v")->i, 1);
     assert_int_equal(get(s->items[1], "u")->nitems, 2);

@@ -40,11 +40,11 @@ TEST(numbers_outlive_the_history)
     char name[16];
     for (int i = 0; i < 1200; i++) { /* several parts */
         snprintf(name, sizeof name, "task-%d", i);
-        kap_alert_counts_changed(p, kap_str(name), KAP_LEVEL_CRITICAL, NOW - 9 * DAY, 0);
-        kap_alert_counts_changed(p, kap_str(name), KAP_LEVEL_WARNING, NOW - DAY, 0);
-        kap_alert_counts_changed(p, kap_str(name), KAP_LEVEL_OK, NOW, KAP_MINUTE);
-        kap_alert_counts_notified(p, kap_str(name), NOW - DAY);
-        kap_alert_counts_notified(p, kap_str(name), NOW);
+        kap_alert_counts_add_change(p, kap_str(name), KAP_LEVEL_CRITICAL, NOW - 9 * DAY, 0);
+        kap_alert_counts_add_change(p, kap_str(name), KAP_LEVEL_WARNING, NOW - DAY, 0);
+        kap_alert_counts_add_change(p, kap_str(name), KAP_LEVEL_OK, NOW, KAP_MINUTE);
+        kap_alert_counts_add_message(p, kap_str(name), NOW - DAY);
+        kap_alert_counts_add_message(p, kap_str(name), NOW);
     }
     kap_alert_counts_write(p, NOW, keep, &parts);
     kap_alert_counts_free(p);
@@ -52,7 +52,7 @@ TEST(numbers_outlive_the_history)
 
     /* As a start reads: what came after, then the parts, the latest first. */
     p = kap_alert_counts_new();
-    kap_alert_counts_changed(p, KAP_STR("task-7"), KAP_LEVEL_INFO, NOW + KAP_MINUTE, 0);
+    kap_alert_counts_add_change(p, KAP_STR("task-7"), KAP_LEVEL_INFO, NOW + KAP_MINUTE, 0);
     assert_true(kap_alert_counts_read(p, kap_buf_str(&parts.all[2])));
     assert_true(kap_alert_counts_read(p, kap_buf_str(&parts.all[1])));
     assert_false(kap_alert_counts_read(p, kap_buf_str(&parts.all[0])));
@@ -79,15 +79,15 @@ TEST(what_was_known_before_is_an_alert)
 {
     struct kap_alert_counts *p = kap_alert_counts_new();
     struct found f = { .task = KAP_STR("old") };
-    kap_alert_counts_known(p, KAP_STR("old"), NOW - 100 * DAY);
-    kap_alert_counts_known(p, KAP_STR("old"), NOW - 200 * DAY);
-    kap_alert_counts_known(p, KAP_STR(""), NOW); /* an event that no task made */
+    kap_alert_counts_add_existing(p, KAP_STR("old"), NOW - 100 * DAY);
+    kap_alert_counts_add_existing(p, KAP_STR("old"), NOW - 200 * DAY);
+    kap_alert_counts_add_existing(p, KAP_STR(""), NOW); /* an event that no task made */
     kap_alert_counts_each(p, find, &f);
     assert_int_equal(f.n, 1);
     assert_int_equal(f.past.alerts, 1);
     assert_int_equal(f.past.last_ns, NOW - 100 * DAY);
-    assert_false(kap_alert_counts_is_due(p, NOW));
-    assert_true(kap_alert_counts_is_due(p, NOW + 2 * DAY));
+    assert_false(kap_alert_counts_is_save_due(p, NOW));
+    assert_true(kap_alert_counts_is_save_due(p, NOW + 2 * DAY));
     kap_alert_counts_free(p);
 }
 

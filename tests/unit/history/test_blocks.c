@@ -13,7 +13,7 @@ static struct kap_journal *open_journal(void)
 {
     struct kap_journal *j;
     struct kap_error err;
-    const struct kap_journal_options opts = { .folder = test_dir, .most_bytes = 64 << 20 };
+    const struct kap_journal_options opts = { .folder = test_dir, .max_bytes = 64 << 20 };
     OK(kap_journal_open(&opts, &j, &err), &err);
     return j;
 }
@@ -272,7 +272,7 @@ TEST_WITH(damaged_records_end_nothing, make_test_dir, drop_test_dir)
     make(&s, 1);
     kap_history_blocks_add_change(h, &s.alert, false, NOW + KAP_MS);
     kap_tags_unref(s.tags);
-    kap_history_blocks_end(h);
+    kap_history_blocks_end_block(h);
     const char bad[] = { 3, 2, 2, 5, 9, 1, 1, 1, 1 };
     for (size_t n = 0; n <= sizeof bad; n++)
         kap_journal_add(j, NOW + 2 * KAP_MS, kap_strn(bad, n));

@@ -31,18 +31,18 @@ static size_t copy_set(struct kap_record_set to, struct kap_record_set from)
     KAP_AUTO_BUF struct kap_buf ours = { 0 }, theirs = { 0 };
     KAP_AUTO(record_keys_done) struct record_keys known = { 0 };
     KAP_AUTO_FREE struct record_range *ranges = NULL;
-    to.settle(to.ctx);
-    from.settle(from.ctx);
-    record_digest(&from, all, &theirs, NULL);
-    record_digest(&to, all, &ours, &known);
-    const size_t n = record_differences(kap_buf_str(&ours), kap_buf_str(&theirs), &ranges);
+    to.write_pending(to.ctx);
+    from.write_pending(from.ctx);
+    record_make_digest(&from, all, &theirs, NULL);
+    record_make_digest(&to, all, &ours, &known);
+    const size_t n = record_compare_digests(kap_buf_str(&ours), kap_buf_str(&theirs), &ranges);
     for (size_t i = 0; i < 2 * n; i++) {
         struct kap_journal_position position = { 0 };
         for (bool is_last = false; !is_last;) {
             KAP_AUTO_BUF struct kap_buf page = { 0 };
             is_last = record_page_read(&from, i % 2, ranges[i / 2], &position, &page);
             record_page_store(&to, kap_buf_str(&page), &known);
-            if (!to.recorded_by_all) /* as when it is also sent */
+            if (!to.is_recorded_by_all) /* as when it is also sent */
                 record_page_store(&to, kap_buf_str(&page), NULL);
         }
     }
@@ -181,7 +181,7 @@ TEST(damaged_pages_end_nothing)
         members[i].history = kap_history_blocks_new(members[i].own, NULL, "");
     }
     raise_event(members, 0, 0);
-    kap_history_blocks_end(members[0].history);
+    kap_history_blocks_end_block(members[0].history);
     const struct kap_record_set from = kap_history_blocks_changes(members[0].history),
                                 to = kap_history_blocks_changes(members[1].history);
     (void)record_page_read(&from, true, (struct record_range){ 0, INT64_MAX }, &(struct kap_journal_position){ 0 },
@@ -190,7 +190,7 @@ TEST(damaged_pages_end_nothing)
         struct record_range *ranges;
         page.p[i / 8] = (char)(page.p[i / 8] ^ 1 << i % 8);
         record_page_store(&to, kap_buf_str(&page), NULL);
-        (void)record_differences(KAP_STR(""), kap_strn(page.p, 100), &ranges);
+        (void)record_compare_digests(KAP_STR(""), kap_strn(page.p, 100), &ranges);
         kap_free(ranges);
         page.p[i / 8] = (char)(page.p[i / 8] ^ 1 << i % 8);
     }

@@ -95,8 +95,8 @@ TEST(dates_are_those_of_the_civil_calendar)
 {
     for (int64_t day = -100000; day < 100000; day++) {
         const struct kap_civil c = kap_civil(day * KAP_DAY_S * KAP_S);
-        const struct kap_date date = kap_day_date(day);
-        assert_true(date.year == c.year && date.month == c.month && date.day == c.day && kap_date_day(date) == day);
+        const struct kap_date date = kap_day_to_date(day);
+        assert_true(date.year == c.year && date.month == c.month && date.day == c.day && kap_date_to_day(date) == day);
     }
 }
 

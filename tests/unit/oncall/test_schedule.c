@@ -159,10 +159,10 @@ TEST(stored_texts_that_are_refused_now_keep_their_meaning)
     assert_int_equal(kap_schedule_read(json, &s, &err), KAP_EINVAL);
     json_t *problems = kap_on_call_migrate(json);
     assert_int_equal(json_array_size(problems), 3);
-    STR_EQ(kap_on_call_text(json_array_get(problems, 0)),
+    STR_EQ(kap_on_call_get_text(json_array_get(problems, 0)),
            "rotation 1: \"change\": must be like \"mon 09:00\", but \"Montag 09:00-17:00\" is not understood at "
            "\"Montag 09:00-17:00\"; it is read as \"Mon 09:00\"");
-    STR_EQ(kap_on_call_text(json_array_get(problems, 2)), "\"zone\" must be one text; it is ignored");
+    STR_EQ(kap_on_call_get_text(json_array_get(problems, 2)), "\"zone\" must be one text; it is ignored");
     OK(kap_schedule_read(json, &s, &err), &err);
     assert_string_equal(who(s, "2027-01-06T09:00:00Z"), "dan");
     assert_string_equal(who(s, "2027-01-07T09:00:00Z"), "ann");

@@ -72,12 +72,12 @@ TEST_WITH(test_an_event_lives_until_it_is_complete, make_test_dir, drop_test_dir
     struct kap_alert_db *db = open_db();
     kap_alert_db_put_event(db, key(1), KAP_STR("m1"), KAP_STR("b1"), two, 2, NULL, NULL, 0);
     kap_alert_db_put_event(db, key(2), KAP_STR("m2"), KAP_STR("b2"), two, 0, NULL, NULL, 0);
-    kap_alert_db_done(db, key(1), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(1), two[0], now(), NULL, NULL, 0);
     kap_alert_db_close(db);
     db = open_db();
     load(db);
     assert_string_equal(seen, "event 1 m1 b1: h2\nevent 2 m2 b2:\n");
-    kap_alert_db_done(db, key(1), two[1], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(1), two[1], now(), NULL, NULL, 0);
     kap_alert_db_drop(db, key(1), true);
     load(db);
     assert_string_equal(seen, "event 2 m2 b2:\n");
@@ -87,7 +87,7 @@ TEST_WITH(test_an_event_lives_until_it_is_complete, make_test_dir, drop_test_dir
 TEST_WITH(test_a_mark_may_come_before_its_event, make_test_dir, drop_test_dir)
 {
     struct kap_alert_db *db = open_db();
-    kap_alert_db_done(db, key(1), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(1), two[0], now(), NULL, NULL, 0);
     kap_alert_db_put_event(db, key(1), KAP_STR("m1"), KAP_STR("b1"), two, 2, NULL, NULL, 0);
     load(db);
     assert_string_equal(seen, "event 1 m1 b1: h2\n");
@@ -109,7 +109,7 @@ static void events_that_end(bool written)
     }
     kap_alert_db_put_event(db, key(2), KAP_STR("m2"), KAP_STR("b2"), two, 1, NULL, NULL, 0);
     kap_alert_db_put_event(db, key(4), KAP_STR("m4"), KAP_STR("b4"), two, 1, NULL, NULL, 0);
-    kap_alert_db_done(db, key(3), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(3), two[0], now(), NULL, NULL, 0);
     kap_alert_db_drop(db, key(1), false);
     kap_alert_db_drop(db, key(2), false);
     kap_alert_db_drop(db, key(3), true);
@@ -119,15 +119,15 @@ static void events_that_end(bool written)
     kap_alert_db_put_event(db, key(5), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
     if (written)
         load(db);
-    kap_alert_db_done(db, key(5), two[0], now(), NULL, NULL, 0);
-    kap_alert_db_done(db, key(5), two[1], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(5), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(5), two[1], now(), NULL, NULL, 0);
     if (written)
         load(db);
     kap_alert_db_drop(db, key(5), true);
     load(db);
     assert_string_equal(seen, "");
     kap_alert_db_put_event(db, key(6), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
-    kap_alert_db_done(db, key(6), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_mark_done(db, key(6), two[0], now(), NULL, NULL, 0);
     kap_alert_db_drop(db, key(6), true);
     kap_alert_db_close(db);
     db = open_db(); /* a place that is free again brings no deliveries of who had it before */
@@ -177,10 +177,10 @@ TEST_WITH(test_dead_letters_stay_until_they_are_dropped, make_test_dir, drop_tes
     kap_alert_db_close(db);
     db = open_db();
     KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    assert_int_equal(kap_alert_db_dead_blob(db, 2, &blob, &err), KAP_OK);
+    assert_int_equal(kap_alert_db_read_dead_event(db, 2, &blob, &err), KAP_OK);
     assert_string_equal(blob.p, "b");
     kap_alert_db_drop_dead(db, 1);
-    assert_int_equal(kap_alert_db_dead_blob(db, 1, &blob, &err), KAP_ENOTFOUND);
+    assert_int_equal(kap_alert_db_read_dead_event(db, 1, &blob, &err), KAP_ENOTFOUND);
     load(db);
     assert_non_null(strstr(seen, "dead 2 5 h e b\n"));
     assert_null(strstr(seen, "dead 1"));

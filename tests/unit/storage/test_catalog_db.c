@@ -41,7 +41,7 @@ TEST_WITH(test_round_trip, make_test_dir, drop_test_dir)
     kap_catalog_db_set_watermark(db, UINT64_MAX);
     r.deleted = false;
     r.blob = KAP_STR("old");
-    kap_catalog_db_backup(db, &r, 77);
+    kap_catalog_db_keep_replaced(db, &r, 77);
     kap_catalog_db_close(db);
 
     assert_int_equal(kap_catalog_db_open(test_dir, &db, &err), KAP_OK);
@@ -50,7 +50,7 @@ TEST_WITH(test_round_trip, make_test_dir, drop_test_dir)
     assert_string_equal(seen, "2/a= deleted@18446744073709551610 by A;2/b={}@18446744073709551610 by A;");
     assert_true(watermark == UINT64_MAX);
     seen[0] = '\0';
-    assert_int_equal(kap_catalog_db_backups(db, backup, NULL, &err), KAP_OK);
+    assert_int_equal(kap_catalog_db_list_replaced(db, backup, NULL, &err), KAP_OK);
     assert_string_equal(seen, "2/gone=old@18446744073709551610 by A;");
     kap_catalog_db_close(db);
 }

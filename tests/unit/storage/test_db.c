@@ -203,9 +203,9 @@ TEST_WITH(test_answered_writes_survive_a_kill, make_test_dir, drop_test_dir)
 
 static bool turns(struct kap_db *db, bool failing)
 {
-    for (int i = 0; i < 20000 && kap_db_failing(db) != failing; i++)
+    for (int i = 0; i < 20000 && kap_db_is_failing(db) != failing; i++)
         usleep(1000);
-    return kap_db_failing(db) == failing;
+    return kap_db_is_failing(db) == failing;
 }
 
 /* The disk is full (simulated by a limit of the file size), then it is not: callers that wait get an error, and all
@@ -220,7 +220,7 @@ TEST_WITH(a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_dir)
     done_ok = done_failed = 0;
     insert(db, 1, "before");
     assert_int_equal(kap_db_flush(db, &err), KAP_OK);
-    assert_false(kap_db_failing(db));
+    assert_false(kap_db_is_failing(db));
 
     limit_files(4096);
     insert(db, 2, "refused");
@@ -235,7 +235,7 @@ TEST_WITH(a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_dir)
     for (int i = 0; i < 10000 && done_failed < 2; i++)
         usleep(1000);
     assert_int_equal(done_failed, 2);
-    assert_true(kap_db_failing(db));
+    assert_true(kap_db_is_failing(db));
 
     limit_files(RLIM_INFINITY);
     assert_true(turns(db, false));

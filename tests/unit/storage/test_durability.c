@@ -155,7 +155,7 @@ static void assert_commits_are_synced(struct kap_db *db)
         forget_calls();
         kap_db_run(db, &insertion);
         OK(kap_db_flush(db, &err), &err);
-        WAIT_UNTIL(kap_db_settled(db));
+        WAIT_UNTIL(kap_db_is_synced(db));
         assert_true(is_synced("a.db-wal"));
     }
     kap_db_close(db);
@@ -186,7 +186,7 @@ TEST_WITH(the_redo_log_is_synced_on_request_and_before_it_changes_files, set_up,
         if (number == 1)
             assert_true(kap_redo_sync(redo));
         else
-            kap_redo_turn(redo);
+            kap_redo_switch_file(redo);
         assert_true(is_synced("redo1"));
     }
     kap_redo_close(redo, true);
@@ -223,14 +223,14 @@ static void open_log(struct kap_seglog *log, const char *sealed_suffix)
     format.sealed_suffix = sealed_suffix;
     kap_seglog_init(
         log, test_dir,
-        &(struct kap_seglog_options){ .format = &format, .most_bytes = UINT64_MAX, .segment_bytes = 2 * RECORD_BYTES });
+        &(struct kap_seglog_options){ .format = &format, .max_bytes = UINT64_MAX, .segment_bytes = 2 * RECORD_BYTES });
 }
 
 static void write_records(struct kap_seglog *log, const char *records)
 {
     struct kap_error err;
     kap_buf_adds(&log->waiting, records);
-    kap_seglog_take(log);
+    kap_seglog_take_waiting(log);
     OK(kap_seglog_write(log, &err), &err);
 }
 
@@ -264,9 +264,9 @@ TEST_WITH(a_sync_of_a_queue_for_influxdb_also_covers_its_full_segments, set_up, 
                                              .precision = KAP_STR("n"),
                                              .consistency = KAP_STR(""),
                                              .note = KAP_STR(""),
-                                             .packed = KAP_STR("x") };
+                                             .gzipped = KAP_STR("x") };
     struct kap_spool *spool = kap_spool_new(test_dir, &names, 1); /* Each record fills a segment. */
-    struct kap_seglog_place at;
+    struct kap_seglog_position at;
     struct kap_error err;
     for (int i = 0; i < 2; i++)
         OK(kap_spool_append(spool, &record, &at, &err), &err);

@@ -15,7 +15,7 @@ static struct kap_journal *open_journal(uint64_t most_bytes, int64_t age_ns)
 {
     struct kap_journal *j;
     struct kap_error err;
-    const struct kap_journal_options opts = { .folder = test_dir, .most_bytes = most_bytes, .age_ns = age_ns };
+    const struct kap_journal_options opts = { .folder = test_dir, .max_bytes = most_bytes, .age_ns = age_ns };
     OK(kap_journal_open(&opts, &j, &err), &err);
     return j;
 }

@@ -32,7 +32,7 @@ static const struct kap_segment_format loose = { ".open", NULL, false, LINE, NUL
 static void open_log(struct kap_seglog *log, struct kap_seglog_options opts)
 {
     struct kap_error err;
-    opts.most_bytes = opts.most_bytes ? opts.most_bytes : UINT64_MAX;
+    opts.max_bytes = opts.max_bytes ? opts.max_bytes : UINT64_MAX;
     opts.segment_bytes = opts.segment_bytes ? opts.segment_bytes : 1000;
     kap_seglog_init(log, test_dir, &opts);
     OK(kap_seglog_list(log, &err), &err);
@@ -41,7 +41,7 @@ static void open_log(struct kap_seglog *log, struct kap_seglog_options opts)
 static enum kap_status add(struct kap_seglog *log, const char *records)
 {
     kap_buf_adds(&log->waiting, records);
-    kap_seglog_take(log);
+    kap_seglog_take_waiting(log);
     return kap_seglog_write(log, NULL);
 }
 
@@ -139,12 +139,12 @@ TEST_WITH(a_segment_ends_by_size_and_by_the_span_of_its_times, make_test_dir, dr
 TEST_WITH(the_oldest_records_are_deleted_first_but_not_the_open_segment, make_test_dir, drop_test_dir)
 {
     struct kap_seglog log;
-    open_log(&log, (struct kap_seglog_options){ &loose, .most_bytes = 3 * (LINE_BYTES + 5), .segment_bytes = 1 });
+    open_log(&log, (struct kap_seglog_options){ &loose, .max_bytes = 3 * (LINE_BYTES + 5), .segment_bytes = 1 });
     assert_int_equal(add(&log, "<51a><21b><31c><11d>"), KAP_OK);
     log_has(&log, "<51a> <31c> <11d> ");
     kap_seglog_trim(&log, UINT64_MAX, 5);
     log_has(&log, "<51a> <11d> ");
-    kap_seglog_end(&log);
+    kap_seglog_end_segment(&log);
     kap_seglog_trim(&log, UINT64_MAX, 5);
     assert_int_equal(add(&log, "<61e>"), KAP_OK);
     log_has(&log, "<51a> <61e> ");
@@ -171,8 +171,8 @@ TEST_WITH(an_ordered_log_is_divided_by_its_records_sealed_and_deleted_in_order, 
 {
     KAP_AUTO_BUF struct kap_buf notes = { 0 };
     struct kap_seglog log;
-    open_log(&log, (struct kap_seglog_options){ &ordered, .segment_bytes = 1, .heads = note_begin, .wrote = note_record,
-                                                .seals = put_notes, .ctx = &notes });
+    open_log(&log, (struct kap_seglog_options){ &ordered, .segment_bytes = 1, .write_head = note_begin,
+                                                .on_written = note_record, .write_trailer = put_notes, .ctx = &notes });
     assert_int_equal(add(&log, "<51B><52aa><11B><61B>"), KAP_OK);
     file_is("00000001.log", LINE "<51B><52aa> 7+5 12+6");
     file_is("00000003.open", LINE "<61B>");
@@ -261,7 +261,7 @@ TEST_WITH(a_reader_sees_a_segment_as_it_was_and_begins_near_a_time, make_test_di
 }
 
 /* Up to `most` records. */
-static void walk_gives(const struct kap_seglog *log, struct kap_seglog_place *at, struct kap_seglog_place end,
+static void walk_gives(const struct kap_seglog *log, struct kap_seglog_position *at, struct kap_seglog_position end,
                        size_t most, const char *want, uint64_t damaged)
 {
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -277,18 +277,18 @@ static void walk_gives(const struct kap_seglog *log, struct kap_seglog_place *at
 
 TEST_WITH(a_walk_continues_at_its_place_behind_damage_and_deleted_segments, make_test_dir, drop_test_dir)
 {
-    struct kap_seglog_place at = { 0 };
+    struct kap_seglog_position at = { 0 };
     struct kap_seglog log;
     open_log(&log, (struct kap_seglog_options){ &loose, .segment_bytes = LINE_BYTES + 10 });
     assert_int_equal(add(&log, "<11a><11b><11c><11d><11e><11f><11g>"), KAP_OK);
-    const struct kap_seglog_place end = kap_seglog_tail(&log);
+    const struct kap_seglog_position end = kap_seglog_tail(&log);
     assert_int_equal(add(&log, "<11h>"), KAP_OK);
     write_test_file("00000003.open", LINE "?11e><11f>");
     walk_gives(&log, &at, end, 3, "<11a><11b><11c>", 0);
     assert_true(at.segment == 2 && at.offset == LINE_BYTES + 5 && at.items == 1);
     kap_seglog_drop(&log, 1);
     walk_gives(&log, &at, end, 9, "<11f><11g>", 5);
-    assert_int_equal(kap_seglog_place_cmp(at, end), 0);
+    assert_int_equal(kap_seglog_position_cmp(at, end), 0);
     walk_gives(&log, &at, kap_seglog_tail(&log), 9, "<11h>", 0);
     kap_seglog_done(&log);
 }

@@ -94,7 +94,7 @@ static void assert_rows(struct kap_write_behind *b, const char *want)
 static void settle(struct kap_write_behind *b)
 {
     struct kap_error err;
-    assert_int_equal(kap_write_behind_settle(b, &err), KAP_OK);
+    assert_int_equal(kap_write_behind_apply_all(b, &err), KAP_OK);
 }
 
 TEST_WITH(test_what_is_undone_in_time_never_gets_there, make_test_dir, drop_test_dir)
@@ -108,15 +108,15 @@ TEST_WITH(test_what_is_undone_in_time_never_gets_there, make_test_dir, drop_test
         if (logged)
             flush(b);
         put(b, 1, "new", "one");
-        assert_true(kap_write_behind_take_back(b, KAP_STR("two")));
-        assert_false(kap_write_behind_take_back(b, KAP_STR("two")));
-        assert_false(kap_write_behind_take_back(b, KAP_STR("three")));
+        assert_true(kap_write_behind_cancel(b, KAP_STR("two")));
+        assert_false(kap_write_behind_cancel(b, KAP_STR("two")));
+        assert_false(kap_write_behind_cancel(b, KAP_STR("three")));
         flush(b);
         assert_int_equal(done_ok, 3); /* all are answered */
         assert_rows(b, "");
         settle(b);
         assert_rows(b, "1=new;");
-        assert_false(kap_write_behind_take_back(b, KAP_STR("one")));
+        assert_false(kap_write_behind_cancel(b, KAP_STR("one")));
         drop(b, 1);
         put(b, 3, "three", "");
         kap_write_behind_close(b);
@@ -181,7 +181,7 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
                     usleep(50);
                 if (write(fds[1], &k, sizeof k) != sizeof k)
                     _exit(1);
-                if ((k - BEHIND) % KEPT != 0 && k >= BEHIND && !kap_write_behind_take_back(b, kap_str(old)))
+                if ((k - BEHIND) % KEPT != 0 && k >= BEHIND && !kap_write_behind_cancel(b, kap_str(old)))
                     drop(b, k - BEHIND);
             }
         }
@@ -205,9 +205,9 @@ TEST_WITH(test_a_kill_costs_nothing_that_was_answered, make_test_dir, drop_test_
 
 static bool turns(struct kap_write_behind *b, bool failing)
 {
-    for (int i = 0; i < 20000 && kap_write_behind_failing(b) != failing; i++)
+    for (int i = 0; i < 20000 && kap_write_behind_is_failing(b) != failing; i++)
         usleep(1000);
-    return kap_write_behind_failing(b) == failing;
+    return kap_write_behind_is_failing(b) == failing;
 }
 
 /* Callers that wait get an error, and all other operations are done later. */
@@ -231,14 +231,14 @@ TEST_WITH(test_a_full_disk_is_reported_and_got_over, make_test_dir, drop_test_di
     for (int i = 0; i < 10000 && done_failed < 2; i++)
         usleep(1000);
     assert_int_equal(done_failed, 2);
-    assert_true(kap_write_behind_failing(b));
-    assert_true(kap_lagging_task_has_queued(b));
+    assert_true(kap_write_behind_is_failing(b));
+    assert_true(kap_write_behind_has_queued(b));
     limit_files(RLIM_INFINITY);
     assert_true(turns(b, false));
     put(b, 3, "after", "");
     settle(b);
     assert_rows(b, "3=after;");
-    assert_false(kap_lagging_task_has_queued(b));
+    assert_false(kap_write_behind_has_queued(b));
 
     limit_files(64);
     put(b, 4, "refused", "");
@@ -275,7 +275,7 @@ TEST_WITH(test_a_start_on_a_full_disk, make_test_dir, drop_test_dir)
 
     limit_files(4096);
     b = open_it(path);
-    assert_true(kap_write_behind_failing(b));
+    assert_true(kap_write_behind_is_failing(b));
     assert_rows(b, "1=settled;2=logged;");
     drop(b, 1);
     limit_files(RLIM_INFINITY);
@@ -305,7 +305,7 @@ TEST_WITH(test_a_start_on_a_nearly_full_disk, make_test_dir, drop_test_dir)
 
     limit_files(150000);
     b = open_it(path);
-    assert_true(kap_write_behind_failing(b));
+    assert_true(kap_write_behind_is_failing(b));
     assert_int_equal(count(b, "SELECT count(*), '' FROM t"), 2);
     limit_files(RLIM_INFINITY);
     assert_true(turns(b, false));
@@ -360,9 +360,9 @@ TEST_WITH(test_a_damaged_log_loses_only_the_damaged_block, make_test_dir, drop_t
     const size_t second = kap_redo_bytes(r);
     log_number(r, 2);
     const size_t whole = kap_redo_bytes(r);
-    kap_redo_turn(r);
+    kap_redo_switch_file(r);
     log_number(r, 3);
-    kap_redo_take_back(r, 1);
+    kap_redo_cancel(r, 1);
     assert_int_equal(kap_redo_write(r, &err), KAP_OK);
     kap_redo_close(r, false);
     char seen[256] = "";

@@ -297,8 +297,8 @@ static void open_tasks(struct server *s)
                                            .registry = &registry,
                                            .clock = &clock_of_test,
                                            .store_outputs = store_outputs,
-                                           .placed_ctx = s,
-                                           .checkpoints = dir,
+                                           .cluster_ctx = s,
+                                           .checkpoint_dir = dir,
                                            .checkpoint_interval_ns = s->interval_ns };
     OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
     kap_tasks_start(s->tasks);
@@ -325,7 +325,7 @@ static int setup(void **state)
     struct server *s = KAP_NEW(struct server);
     kap_log_set_level(KAP_LOG_OFF);
     pthread_mutex_init(&s->lock, NULL);
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     if (make_dir(state) != 0)
         return -1;
     open_tasks(s);
@@ -546,25 +546,26 @@ static void fail_node(struct kap_instance *s, void *ctx)
 static void crash(struct server *s)
 {
     struct kap_error err;
-    for (int i = 0; i < 10000 && !kap_engine_executing(s->engine, KAP_STR("a")); i++) /* it may have been set aside */
+    for (int i = 0; i < 10000 && !kap_engine_is_executing(s->engine, KAP_STR("a"));
+         i++) /* it may have been set aside */
         usleep(1000);
     OK(kap_engine_with_task(s->engine, KAP_STR("a"), fail_node, NULL, &err), &err);
-    assert_false(kap_engine_executing(s->engine, KAP_STR("a")));
+    assert_false(kap_engine_is_executing(s->engine, KAP_STR("a")));
 }
 
 /* Past the pause before the next start. */
 static void pass_time(struct server *s)
 {
     ahead_ns += 10 * KAP_S;
-    kap_tasks_replace(s->tasks); /* wakes the thread that waits */
+    kap_tasks_update_placement(s->tasks); /* wakes the thread that waits */
     usleep(5000);
 }
 
 static void wait_for_restart(struct server *s)
 {
-    for (int i = 0; i < 10000 && !kap_engine_executing(s->engine, KAP_STR("a")); i++)
+    for (int i = 0; i < 10000 && !kap_engine_is_executing(s->engine, KAP_STR("a")); i++)
         pass_time(s);
-    assert_true(kap_engine_executing(s->engine, KAP_STR("a")));
+    assert_true(kap_engine_is_executing(s->engine, KAP_STR("a")));
 }
 
 TEST_WITH(a_task_that_failed_goes_on_from_the_last_checkpoint, setup, teardown)

@@ -45,7 +45,7 @@ static int setup(void **state)
     kap_log_set_level(KAP_LOG_OFF);
     struct server *s = KAP_NEW(struct server);
     s->registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = kap_handler_types };
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     s->services = (struct kap_services){
         .clock = &kap_clock_system, .hostname = KAP_STR("h"), .server_id = KAP_STR("s"), .cluster_id = KAP_STR("c")
     };
@@ -101,7 +101,9 @@ static void no_file(const struct server *s, const char *name)
 
 static enum kap_status try_load(const struct server *s, struct kap_load_counts *ret, struct kap_error *err)
 {
-    const struct kap_load_options options = { .definitions = s->definitions, .dir = s->dir, .memory = s->memory };
+    const struct kap_load_options options = { .definitions = s->definitions,
+                                              .dir = s->dir,
+                                              .manifest_path = s->memory };
     return kap_load(&options, ret, err);
 }
 
@@ -310,7 +312,7 @@ static enum kap_status take_too_late(void *ctx, const struct kap_definition_file
 
 TEST_WITH(another_member_may_load_the_same_file_at_once, setup, teardown)
 {
-    static const struct kap_definition_folder folders[] = { { .name = "raced", .take_script = take_too_late }, { 0 } };
+    static const struct kap_definition_folder folders[] = { { .name = "raced", .load_script = take_too_late }, { 0 } };
     static const struct kap_definition_type type = { .service = "test", .folders = folders };
     struct server *s = *cmocka_state;
     struct kap_error err;

@@ -70,8 +70,8 @@ static void open_tasks(struct server *s, bool placed)
                                            .engine = s->engine,
                                            .registry = &registry,
                                            .clock = &clock_of_test,
-                                           .placed = is_placed,
-                                           .placed_ctx = s };
+                                           .is_placed = is_placed,
+                                           .cluster_ctx = s };
     OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
     kap_tasks_start(s->tasks);
 }
@@ -100,7 +100,7 @@ static struct server *start_with_a_slow_task(size_t task_bytes)
 {
     struct server *s = KAP_NEW(struct server);
     kap_log_set_level(KAP_LOG_OFF);
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     s->task_bytes = task_bytes;
     sem_init(&s->answers, 0, 0);
     open_tasks(s, false);
@@ -113,7 +113,8 @@ static struct server *start_with_a_slow_task(size_t task_bytes)
 
 static bool is_starting(struct server *s)
 {
-    return kap_tasks_is_aside(s->tasks, KAP_STR("a_slow")) || kap_tasks_is_aside(s->tasks, KAP_STR("good"));
+    return kap_tasks_has_background_start(s->tasks, KAP_STR("a_slow")) ||
+           kap_tasks_has_background_start(s->tasks, KAP_STR("good"));
 }
 
 static void wait_for_starts(struct server *s)
@@ -162,15 +163,15 @@ static bool shows(struct server *s, const char *id, const char *text)
 
 static void wait_until_it_runs(struct server *s, const char *id)
 {
-    for (int i = 0; i < WAITED_S * 100 && !kap_engine_executing(s->engine, kap_str(id)); i++)
+    for (int i = 0; i < WAITED_S * 100 && !kap_engine_is_executing(s->engine, kap_str(id)); i++)
         usleep(10000);
-    assert_true(kap_engine_executing(s->engine, kap_str(id)));
+    assert_true(kap_engine_is_executing(s->engine, kap_str(id)));
 }
 
 TEST(a_slow_start_is_set_aside_and_misses_nothing)
 {
     struct server *s = start_with_a_slow_task(0);
-    assert_false(kap_engine_executing(s->engine, KAP_STR("a_slow")));
+    assert_false(kap_engine_is_executing(s->engine, KAP_STR("a_slow")));
     assert_true(shows(s, "a_slow", "it is still starting"));
     wait_until_it_runs(s, "good"); /* on a busy machine it may have been set aside as well */
     write_point(s);
@@ -205,8 +206,8 @@ TEST(it_can_be_disabled_meanwhile)
     OK(kap_task_update(s->tasks, KAP_STR("a_slow"), KAP_STR("{\"status\": \"disabled\"}"), true, &out, &err), &err);
     sem_post(&s->answers);
     wait_for_starts(s);
-    kap_lock(&s->tasks->change); /* the start ends with it */
-    kap_unlock(&s->tasks->change);
+    kap_lock(&s->tasks->change_lock); /* the start ends with it */
+    kap_unlock(&s->tasks->change_lock);
     assert_false(shows(s, "a_slow", "it is still starting"));
     finish(s);
 }
@@ -230,7 +231,7 @@ TEST(it_may_fail_with_the_input_that_was_held)
     write_point(s);
     sem_post(&s->answers);
     wait_for_starts(s);
-    assert_false(kap_engine_executing(s->engine, KAP_STR("a_slow")));
+    assert_false(kap_engine_is_executing(s->engine, KAP_STR("a_slow")));
     assert_true(shows(s, "a_slow", "more than twice its memory budget"));
     finish(s);
 }

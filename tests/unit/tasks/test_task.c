@@ -66,11 +66,11 @@ static void open_tasks(struct server *s)
                                            .engine = s->engine,
                                            .registry = &registry,
                                            .clock = &clock_of_test,
-                                           .placed = is_placed,
-                                           .seeks = seeks,
-                                           .gives = gives,
-                                           .deleted = deleted,
-                                           .placed_ctx = s };
+                                           .is_placed = is_placed,
+                                           .request_state = seeks,
+                                           .begin_leaving = gives,
+                                           .on_deleted = deleted,
+                                           .cluster_ctx = s };
     OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
     kap_tasks_start(s->tasks);
 }
@@ -86,7 +86,7 @@ static int setup(void **state)
     kap_log_set_level(KAP_LOG_OFF);
     registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = no_handlers };
     struct server *s = KAP_NEW(struct server);
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     s->placed = true;
     open_tasks(s);
     *state = s;
@@ -236,7 +236,7 @@ TEST_WITH(a_task_lives_through_its_states, setup, teardown)
     update(s, "a", "{\"id\": \"b\"}");
     assert_false(kap_task_exists(s->tasks, KAP_STR("a")));
     check_task(s, "b", "executing", "true");
-    assert_false(kap_engine_executing(s->engine, KAP_STR("a")));
+    assert_false(kap_engine_is_executing(s->engine, KAP_STR("a")));
     /* a new script waits for the next start */
     update(s, "b", "{\"script\": \"dbrp \\\"x\\\".\\\"y\\\"\\nstream|from().measurement('n')\"}");
     check_task(s, "b", "dbrps", "[{\"db\":\"x\",\"rp\":\"y\"}]");
@@ -353,7 +353,7 @@ TEST_WITH(a_template_keeps_its_databases_while_tasks_use_it, setup, teardown)
 static bool wait_executing(struct server *s, const char *id, bool want)
 {
     for (int i = 0; i < 20000; i++) {
-        if (kap_engine_executing(s->engine, kap_str(id)) == want)
+        if (kap_engine_is_executing(s->engine, kap_str(id)) == want)
             return true;
         usleep(1000);
     }
@@ -391,11 +391,11 @@ TEST_WITH(changes_of_other_members_take_effect, setup, teardown)
     check_task(s, "far", "status", "enabled");
     /* this member no longer has a copy; then it has one again */
     s->placed = false;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_executing(s, "far", false));
     check_task(s, "far", "status", "enabled");
     s->placed = true;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_executing(s, "far", true));
     OK(kap_definitions_drop(d, KAP_DEFINITION_TASK, KAP_STR("far"), &err), &err);
     kap_definitions_changed(d, KAP_DEFINITION_TASK, KAP_STR("far"), NULL, KAP_CHANGED_ELSEWHERE);
@@ -433,9 +433,9 @@ TEST_WITH(a_request_follows_the_changes_that_other_members_have_sent, setup, tea
 
 static bool wait_presence(struct server *s, enum kap_replica_status wanted)
 {
-    for (int i = 0; i < 20000 && kap_tasks_here(s->tasks, KAP_STR("a")).presence != wanted; i++)
+    for (int i = 0; i < 20000 && kap_tasks_get_replica(s->tasks, KAP_STR("a")).status != wanted; i++)
         usleep(1000);
-    return kap_tasks_here(s->tasks, KAP_STR("a")).presence == wanted;
+    return kap_tasks_get_replica(s->tasks, KAP_STR("a")).status == wanted;
 }
 
 /* A task that moves starts when its state is there, and ends when others have it. */
@@ -445,42 +445,42 @@ TEST_WITH(a_task_waits_for_its_state_and_stays_until_others_have_it, setup, tear
     s->placed = false;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
     s->placed = s->seeks = s->gives = true;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_AWAITING_STATE));
-    const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
-    assert_int_equal(here.presence, KAP_TASK_AWAITING_STATE);
+    const struct kap_task_replica here = kap_tasks_get_replica(s->tasks, KAP_STR("a"));
+    assert_int_equal(here.status, KAP_TASK_AWAITING_STATE);
     check_task(s, "a", "executing", "false");
-    const struct kap_task_begin empty = { .has_state = true, .run_ns = here.run_ns };
-    kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns + 1, &empty); /* of an earlier start */
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_AWAITING_STATE);
-    kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
+    const struct kap_task_start_params empty = { .has_state = true, .run_ns = here.run_ns };
+    kap_tasks_start_waiting(s->tasks, KAP_STR("a"), here.run_ns + 1, &empty); /* of an earlier start */
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_AWAITING_STATE);
+    kap_tasks_start_waiting(s->tasks, KAP_STR("a"), here.run_ns, &empty);
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_PRESENT);
     check_task(s, "a", "executing", "true");
-    kap_tasks_let_go(s->tasks, KAP_STR("a"), false); /* it does not leave */
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
+    kap_tasks_release_replica(s->tasks, KAP_STR("a"), false); /* it does not leave */
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_PRESENT);
 
     /* moved away, back, and away permanently */
     s->placed = false;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_LEAVING));
     check_task(s, "a", "executing", "true");
     s->placed = true;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_PRESENT));
     s->placed = false;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_LEAVING));
-    kap_tasks_let_go(s->tasks, KAP_STR("a"), false);
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
+    kap_tasks_release_replica(s->tasks, KAP_STR("a"), false);
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_ABSENT);
 
     /* disabled while it waits */
     s->placed = true;
-    kap_tasks_replace(s->tasks);
+    kap_tasks_update_placement(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_AWAITING_STATE));
     update(s, "a", "{\"status\": \"disabled\"}");
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
-    kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_ABSENT);
+    kap_tasks_start_waiting(s->tasks, KAP_STR("a"), here.run_ns, &empty);
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_ABSENT);
 }
 
 TEST_WITH(a_task_that_is_changed_while_it_seeks_goes_on_seeking, setup, teardown)
@@ -488,19 +488,19 @@ TEST_WITH(a_task_that_is_changed_while_it_seeks_goes_on_seeking, setup, teardown
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
     s->seeks = true;
-    kap_tasks_seek_again(s->tasks, KAP_STR("a"));
-    const int64_t first_ns = kap_tasks_here(s->tasks, KAP_STR("a")).run_ns;
+    kap_tasks_request_state_again(s->tasks, KAP_STR("a"));
+    const int64_t first_ns = kap_tasks_get_replica(s->tasks, KAP_STR("a")).run_ns;
     now_ns += 1;
     update(s, "a", "{\"reload\": true}");
-    const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
-    assert_int_equal(here.presence, KAP_TASK_AWAITING_STATE);
-    assert_int_equal(here.sought_ns, first_ns);
+    const struct kap_task_replica here = kap_tasks_get_replica(s->tasks, KAP_STR("a"));
+    assert_int_equal(here.status, KAP_TASK_AWAITING_STATE);
+    assert_int_equal(here.wait_run_ns, first_ns);
     assert_true(here.run_ns > first_ns);
-    struct kap_task_begin from = { .has_state = true, .run_ns = first_ns };
-    assert_false(kap_tasks_begin(s->tasks, KAP_STR("a"), first_ns, &from));
+    struct kap_task_start_params from = { .has_state = true, .run_ns = first_ns };
+    assert_false(kap_tasks_start_waiting(s->tasks, KAP_STR("a"), first_ns, &from));
     from.run_ns = here.run_ns;
-    assert_true(kap_tasks_begin(s->tasks, KAP_STR("a"), first_ns, &from));
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
+    assert_true(kap_tasks_start_waiting(s->tasks, KAP_STR("a"), first_ns, &from));
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_PRESENT);
 }
 
 struct observer {
@@ -513,8 +513,8 @@ static void *observe_presence(void *observer)
 {
     struct observer *o = observer;
     while (!o->stops) {
-        const struct kap_task_here here = kap_tasks_here(o->tasks, KAP_STR("a"));
-        o->wrong += here.presence == KAP_TASK_PRESENT && here.graph == 0;
+        const struct kap_task_replica here = kap_tasks_get_replica(o->tasks, KAP_STR("a"));
+        o->wrong += here.status == KAP_TASK_PRESENT && here.fingerprint == 0;
     }
     return NULL;
 }
@@ -530,9 +530,9 @@ TEST_WITH(a_task_is_present_only_with_its_fingerprint, setup, teardown)
     assert_int_equal(pthread_create(&thread, NULL, observe_presence, &observer), 0);
     size_t begun = 0;
     for (int i = 0; i < 200; i++) {
-        kap_tasks_seek_again(s->tasks, KAP_STR("a"));
-        begun += kap_tasks_begin(s->tasks, KAP_STR("a"), kap_tasks_here(s->tasks, KAP_STR("a")).run_ns,
-                                 &(struct kap_task_begin){ 0 });
+        kap_tasks_request_state_again(s->tasks, KAP_STR("a"));
+        begun += kap_tasks_start_waiting(s->tasks, KAP_STR("a"), kap_tasks_get_replica(s->tasks, KAP_STR("a")).run_ns,
+                                         &(struct kap_task_start_params){ 0 });
     }
     observer.stops = true;
     assert_int_equal(pthread_join(thread, NULL), 0);
@@ -545,12 +545,12 @@ TEST_WITH(a_task_that_missed_input_seeks_again, setup, teardown)
     struct server *s = *cmocka_state;
     create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
     s->seeks = true;
-    kap_tasks_seek_again(s->tasks, KAP_STR("a"));
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_AWAITING_STATE);
-    kap_tasks_seek_again(s->tasks, KAP_STR("a"));
-    kap_tasks_begin(s->tasks, KAP_STR("a"), kap_tasks_here(s->tasks, KAP_STR("a")).run_ns,
-                    &(struct kap_task_begin){ 0 });
-    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
+    kap_tasks_request_state_again(s->tasks, KAP_STR("a"));
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_AWAITING_STATE);
+    kap_tasks_request_state_again(s->tasks, KAP_STR("a"));
+    kap_tasks_start_waiting(s->tasks, KAP_STR("a"), kap_tasks_get_replica(s->tasks, KAP_STR("a")).run_ns,
+                            &(struct kap_task_start_params){ 0 });
+    assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_PRESENT);
 }
 
 TEST_WITH(a_removed_member_keeps_its_tasks_disabled, setup, teardown)
@@ -668,7 +668,7 @@ TEST_WITH(a_task_that_cannot_start_is_started_again, setup, teardown)
     assert_true(found.failures >= 3);
     assert_non_null(strstr(found.error, "a.yml"));
     write_values(file, "x: 2");
-    for (int i = 0; !kap_engine_executing(s->engine, KAP_STR("s")) && i < 1000; i++) {
+    for (int i = 0; !kap_engine_is_executing(s->engine, KAP_STR("s")) && i < 1000; i++) {
         now_ns += INT64_C(100000000000);
         usleep(20000);
     }

@@ -30,7 +30,7 @@ static int setup(void **state)
     kap_log_set_level(KAP_LOG_OFF);
     registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = no_handlers };
     struct server *s = KAP_NEW(struct server);
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     const struct kap_tasks_options opt = { .definitions = s->definitions, .registry = &registry };
     OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
     *state = s;
@@ -191,7 +191,7 @@ static void put(struct server *s, const struct kap_definition *def)
     struct kap_error err;
     kap_definition_encode(def, &text);
     OK(kap_definitions_put(s->definitions, KAP_DEFINITION_TASK, KAP_STR("cpu"), kap_buf_str(&text), &err), &err);
-    kap_tasks_put(s->tasks, KAP_DEFINITION_TASK, kap_definition_copy(def));
+    kap_tasks_table_put(s->tasks, KAP_DEFINITION_TASK, kap_definition_copy(def));
 }
 
 TEST_WITH(two_members_save_at_the_same_time, setup, teardown)

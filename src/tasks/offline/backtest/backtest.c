@@ -8,23 +8,23 @@
 #include "stream/nodes/alert_fields.h"
 #include "stream/nodes/nodes.h"
 
-#define SILENCE_NS (30 * KAP_S) /* of InfluxDB; other backtests wait meanwhile */
+#define INFLUXDB_TIMEOUT_NS (30 * KAP_S) /* of InfluxDB; other backtests wait meanwhile */
 
 struct test {
     struct kap_backtest b; /* with the databases of the first script */
-    struct kap_muted_registry quiet;
+    struct kap_muted_registry muted;
     struct kap_script_graph *scripts; /* those given, then one for each value */
     struct kap_graph **graphs;
     size_t n;
     struct kap_values values;
-    struct kap_columns of_handlers; /* the fields that their conditions read */
+    struct kap_columns handler_fields; /* the fields that their conditions read */
     struct kap_arena *arena;
 };
 
 static enum kap_status add_script(struct test *t, const struct kap_backtest_script *s,
                                   const struct kap_tick_var *changed, struct kap_error *err)
 {
-    KAP_TRY(kap_script_graph_make(&t->b, &t->quiet, s, changed, &t->scripts[t->n], err));
+    KAP_TRY(kap_script_graph_make(&t->b, &t->muted, s, changed, &t->scripts[t->n], err));
     t->graphs[t->n] = t->scripts[t->n].graph;
     t->n++;
     if (t->graphs[t->n - 1]->type != t->graphs[0]->type)
@@ -33,15 +33,15 @@ static enum kap_status add_script(struct test *t, const struct kap_backtest_scri
     return KAP_OK;
 }
 
-static void make_room(struct test *t, size_t n)
+static void resize_scripts(struct test *t, size_t n)
 {
     t->scripts = kap_realloc(t->scripts, n * sizeof *t->scripts);
     t->graphs = kap_realloc((void *)t->graphs, n * sizeof *t->graphs);
 }
 
-static enum kap_status make_scripts(struct test *t, struct kap_error *err)
+static enum kap_status compile_scripts(struct test *t, struct kap_error *err)
 {
-    make_room(t, t->b.nscripts);
+    resize_scripts(t, t->b.nscripts);
     for (size_t i = 0; i < t->b.nscripts; i++)
         KAP_TRY(add_script(t, &t->b.scripts[i], NULL, err));
     if (t->graphs[0]->ndbrps) {
@@ -49,12 +49,12 @@ static enum kap_status make_scripts(struct test *t, struct kap_error *err)
         t->b.ndbrps = t->graphs[0]->ndbrps;
     }
     KAP_TRY(kap_values_find(&t->b, &t->scripts[0].declared, t->arena, &t->values, err));
-    make_room(t, t->n + t->values.n);
-    t->values.rule = KAP_ARENA_ARRAY(t->arena, size_t, t->values.n + 1);
+    resize_scripts(t, t->n + t->values.n);
+    t->values.rule_index = KAP_ARENA_ARRAY(t->arena, size_t, t->values.n + 1);
     for (size_t i = 0; i < t->values.n; i++) {
         struct kap_tick_var changed = t->values.v[i];
-        t->values.rule[i] = i == t->values.own ? 0 : t->n;
-        if (i == t->values.own) /* it runs already */
+        t->values.rule_index[i] = i == t->values.current_index ? 0 : t->n;
+        if (i == t->values.current_index) /* it runs already */
             continue;
         changed.name = t->values.var;
         KAP_TRY(add_script(t, &t->b.scripts[0], &changed, err));
@@ -63,7 +63,7 @@ static enum kap_status make_scripts(struct test *t, struct kap_error *err)
 }
 
 /* Events are only counted, so they need no other fields than those that the conditions of handlers read. */
-static void limit_fields(struct test *t)
+static void limit_event_fields(struct test *t)
 {
     for (size_t i = 0; i < json_array_size(t->b.handlers); i++) {
         const char *text = json_string_value(json_object_get(json_array_get(t->b.handlers, i), "match"));
@@ -73,38 +73,38 @@ static void limit_fields(struct test *t)
         if (!text || !*text || kap_match_new(kap_str(text), &match, &ignored) != KAP_OK)
             continue;
         for (size_t k = 0; (name = kap_match_name(match, k)) != NULL; k++)
-            kap_columns_add(&t->of_handlers, name);
+            kap_columns_add(&t->handler_fields, name);
         kap_match_free(match);
     }
     for (size_t i = 0; i < t->n; i++)
         for (size_t k = 0; k < t->graphs[i]->n; k++)
             if (strcmp(t->graphs[i]->nodes[k]->type->kind, kap_node_alert.kind) == 0)
-                kap_alert_only_fields(t->graphs[i]->nodes[k], &t->of_handlers);
+                kap_alert_limit_fields(t->graphs[i]->nodes[k], &t->handler_fields);
 }
 
 /* "No alerts" would be a wrong verdict on a rule that cannot be evaluated. */
 static enum kap_status check_evaluated(const struct kap_feed *f, struct kap_error *err)
 {
     struct kap_rule_result r;
-    kap_rule_result(f->rules[0], &r);
-    if (!r.failed || r.events)
+    kap_rule_get_result(f->rules[0], &r);
+    if (!r.failing_node || r.events)
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "%.*s: line %d: %s fails for each point%s%.*s", KAP_STR_ARG(f->b->scripts[0].name),
-                    r.failed->line, r.failed->type->name, r.error.n ? ": " : "", KAP_STR_ARG(r.error));
+                    r.failing_node->line, r.failing_node->type->name, r.error.n ? ": " : "", KAP_STR_ARG(r.error));
 }
 
-static enum kap_status run(struct test *t, json_t **ret, struct kap_error *err)
+static enum kap_status run_rules(struct test *t, json_t **ret, struct kap_error *err)
 {
     struct kap_feed feed;
-    const int64_t asked_from_ns = t->b.from_ns;
-    limit_fields(t);
-    kap_feed_init(&feed, &t->b, &t->quiet, t->graphs, t->n);
+    const int64_t requested_from_ns = t->b.from_ns;
+    limit_event_fields(t);
+    kap_feed_init(&feed, &t->b, &t->muted, t->graphs, t->n);
     enum kap_status st = kap_feed_run(&feed, err);
     if (st == KAP_OK)
         st = check_evaluated(&feed, err);
     if (st == KAP_OK)
-        *ret = kap_outcome_json(&(struct kap_outcome){ &t->b, &feed, &t->values, feed.rules, asked_from_ns });
-    kap_feed_close(&feed);
+        *ret = kap_outcome_json(&(struct kap_outcome){ &t->b, &feed, &t->values, feed.rules, requested_from_ns });
+    kap_feed_done(&feed);
     return st;
 }
 
@@ -114,8 +114,8 @@ static void free_test(struct test *t)
         kap_script_graph_done(&t->scripts[i]);
     kap_free((void *)t->graphs);
     kap_free(t->scripts);
-    kap_columns_done(&t->of_handlers);
-    kap_muted_registry_done(&t->quiet);
+    kap_columns_done(&t->handler_fields);
+    kap_muted_registry_done(&t->muted);
     kap_arena_free(t->arena);
 }
 
@@ -125,13 +125,13 @@ enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, str
     const enum kap_log_level level = kap_log_get_level();
     kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
     if (b->influxdb) {
-        kap_influxdb_only_read(b->influxdb);
-        kap_influxdb_limit_silence(b->influxdb, SILENCE_NS);
+        kap_influxdb_set_read_only(b->influxdb);
+        kap_influxdb_limit_silence(b->influxdb, INFLUXDB_TIMEOUT_NS);
     }
-    kap_muted_registry_init(&t.quiet, b->registry);
-    enum kap_status st = make_scripts(&t, err);
+    kap_muted_registry_init(&t.muted, b->registry);
+    enum kap_status st = compile_scripts(&t, err);
     if (st == KAP_OK)
-        st = run(&t, ret, err);
+        st = run_rules(&t, ret, err);
     free_test(&t);
     kap_log_set_level(level);
     return st;

@@ -48,7 +48,7 @@ struct kap_backtest {
     void (*env)(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret);
     void *env_ctx;
     unsigned single_messages; /* [alert] single-messages */
-    bool lists;               /* the result lists the first KAP_BACKTEST_LISTED notifications of the rule */
+    bool lists_notifications; /* the result lists the first KAP_BACKTEST_LISTED notifications of the rule */
     bool has_silences;        /* the server has some; they are not applied */
 
     /* What the server has raised in that time by one of the scripts, to see how much of it is found again. */
@@ -56,10 +56,10 @@ struct kap_backtest {
     size_t nraised, raised_by;
 
     const char *data;              /* a recording, or line protocol; NULL: the next two are read */
-    const char *log;               /* the folder of the input log; NULL: there is none */
+    const char *input_log;         /* the folder of the input log; NULL: there is none */
     struct kap_influxdb *influxdb; /* NULL with `data`. It only reads from then on */
     struct kap_str cluster;        /* which one; "": the default. Queries of batch rules name their own */
-    const char *folder;            /* see inputs/backfill/reader.h; NULL: nothing is kept */
+    const char *cache_folder;      /* see inputs/backfill/reader.h; NULL: nothing is kept */
     uint64_t cache_bytes;          /* that the folder may take */
     bool refresh;                  /* what it has is read again */
     uint64_t max_points;           /* 0: KAP_BACKTEST_POINTS */

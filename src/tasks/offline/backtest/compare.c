@@ -4,19 +4,19 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-struct chain { /* alerts of one ID, by their beginning */
+struct alert_list { /* alerts of one ID, by their beginning */
     const struct kap_rule_alert **v;
     size_t n, cap;
-    size_t at; /* those before it ended before the alerts that are asked about */
+    size_t search_from; /* those before it ended before the alerts that are asked about */
 };
 
-static struct kap_map *by_id(const struct kap_rule_result *r)
+static struct kap_map *group_by_id(const struct kap_rule_result *r)
 {
     struct kap_map *ids = kap_map_new();
     for (size_t i = 0; i < r->nalerts; i++) {
-        struct chain *c = kap_map_get(ids, r->alerts[i].id);
+        struct alert_list *c = kap_map_get(ids, r->alerts[i].id);
         if (!c) {
-            c = KAP_NEW(struct chain);
+            c = KAP_NEW(struct alert_list);
             kap_map_put(ids, r->alerts[i].id, c);
         }
         KAP_GROW(c->v, c->cap, c->n + 1);
@@ -26,11 +26,11 @@ static struct kap_map *by_id(const struct kap_rule_result *r)
 }
 
 /* An alert that stays a warning does not reach those who are sent only critical ones. */
-static bool has_like(struct chain *c, const struct kap_rule_alert *a)
+static bool has_counterpart(struct alert_list *c, const struct kap_rule_alert *a)
 {
-    while (c && c->at < c->n && c->v[c->at]->end_ns < a->begin_ns)
-        c->at++;
-    for (size_t i = c ? c->at : 0; c && i < c->n && c->v[i]->begin_ns <= a->end_ns; i++)
+    while (c && c->search_from < c->n && c->v[c->search_from]->end_ns < a->begin_ns)
+        c->search_from++;
+    for (size_t i = c ? c->search_from : 0; c && i < c->n && c->v[i]->begin_ns <= a->end_ns; i++)
         if (c->v[i]->level >= a->level)
             return true;
     return false;
@@ -38,13 +38,13 @@ static bool has_like(struct chain *c, const struct kap_rule_alert *a)
 
 void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing)
 {
-    struct kap_map *ids = by_id(b);
+    struct kap_map *ids = group_by_id(b);
     for (size_t i = 0; i < a->nalerts; i++)
-        missing[i] = !has_like(kap_map_get(ids, a->alerts[i].id), &a->alerts[i]);
+        missing[i] = !has_counterpart(kap_map_get(ids, a->alerts[i].id), &a->alerts[i]);
     size_t i = 0;
     void *c;
     while (kap_map_next(ids, &i, NULL, &c)) {
-        kap_free((void *)((struct chain *)c)->v);
+        kap_free((void *)((struct alert_list *)c)->v);
         kap_free(c);
     }
     kap_map_free(ids);

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-enum { SLOTS = 600, LIMITS = 8 };
+enum { MAX_SLOTS = 600, MAX_LIMITS = 8 };
 
 struct slot {
     double low, high, mean;
@@ -22,15 +22,15 @@ struct limit {
 struct kap_rule_curve {
     const struct kap_backtest *b;
     const struct kap_sym *field;
-    struct limit limits[LIMITS];
+    struct limit limits[MAX_LIMITS];
     size_t nlimits;
-    const struct kap_sym *read; /* the first name in any condition */
+    const struct kap_sym *first_reference; /* the first name in any condition */
     bool is_batch_wanted;
     /* The range with data is not known in advance, so the step is doubled whenever the values do not fit. */
     int64_t step_s;
-    int64_t first; /* slots[0] begins at this multiple of the step */
+    int64_t first_step; /* slots[0] begins at this multiple of the step */
     size_t n;
-    struct slot slots[SLOTS];
+    struct slot slots[MAX_SLOTS];
 };
 
 /* --- the field and its limits --- */
@@ -40,12 +40,12 @@ static bool is_number(const struct kap_value *v)
     return v->type == KAP_INT || (v->type == KAP_FLOAT && isfinite(v->f));
 }
 
-static double number_of(const struct kap_value *v)
+static double to_double(const struct kap_value *v)
 {
     return v->type == KAP_INT ? (double)v->i : v->f;
 }
 
-static void note_limit(struct kap_rule_curve *c, const struct kap_expr *name, const struct kap_expr *limit, int line)
+static void add_limit(struct kap_rule_curve *c, const struct kap_expr *name, const struct kap_expr *limit, int line)
 {
     const bool negated = limit->kind == KAP_EXPR_UNARY && limit->op == KAP_OP_NEG;
     const struct kap_expr *number = negated ? limit->left : limit;
@@ -53,27 +53,27 @@ static void note_limit(struct kap_rule_curve *c, const struct kap_expr *name, co
         return;
     if (!c->field)
         c->field = kap_sym(name->name);
-    if (c->field == kap_sym(name->name) && c->nlimits < LIMITS)
-        c->limits[c->nlimits++] = (struct limit){ (negated ? -1 : 1) * number_of(&number->value), line };
+    if (c->field == kap_sym(name->name) && c->nlimits < MAX_LIMITS)
+        c->limits[c->nlimits++] = (struct limit){ (negated ? -1 : 1) * to_double(&number->value), line };
 }
 
-static void read_condition(void *ctx, const struct kap_expr *e)
+static void scan_condition(void *ctx, const struct kap_expr *e)
 {
     struct kap_rule_curve *c = ctx;
     if (e->kind == KAP_EXPR_LITERAL)
         return;
-    if (e->kind == KAP_EXPR_REFERENCE && !c->read)
-        c->read = kap_sym(e->name);
+    if (e->kind == KAP_EXPR_REFERENCE && !c->first_reference)
+        c->first_reference = kap_sym(e->name);
     if (e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_GE) {
-        note_limit(c, e->left, e->right, e->line);
-        note_limit(c, e->right, e->left, e->line);
+        add_limit(c, e->left, e->right, e->line);
+        add_limit(c, e->right, e->left, e->line);
     }
     if (e->left)
-        read_condition(c, e->left);
+        scan_condition(c, e->left);
     if (e->right)
-        read_condition(c, e->right);
+        scan_condition(c, e->right);
     for (size_t i = 0; i < e->nargs; i++)
-        read_condition(c, e->args[i]);
+        scan_condition(c, e->args[i]);
 }
 
 static bool is_of_kind(const struct kap_graph_node *n, const struct kap_node_type *type)
@@ -87,14 +87,14 @@ static bool tracks_state(const struct kap_graph_node *n)
 }
 
 /* The node whose output has the field. The limits of the data say more than those of a duration or count of their state. */
-static const struct kap_graph_node *find_source(struct kap_rule_curve *c, const struct kap_graph_node *alert)
+static const struct kap_graph_node *select_field(struct kap_rule_curve *c, const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *above = alert->parents[0];
     for (const struct kap_graph_node *n = above; tracks_state(n); n = n->parents[0])
-        n->type->run->expressions(n, read_condition, c);
-    alert->type->run->expressions(alert, read_condition, c);
+        n->type->run->expressions(n, scan_condition, c);
+    alert->type->run->expressions(alert, scan_condition, c);
     if (!c->field)
-        c->field = c->read;
+        c->field = c->first_reference;
     return c->field ? above : NULL;
 }
 
@@ -105,7 +105,7 @@ static int64_t floor_div(int64_t a, int64_t b)
     return a / b - (a % b < 0);
 }
 
-static void merge(struct slot *to, const struct slot *from)
+static void merge_slot(struct slot *to, const struct slot *from)
 {
     if (from->n == 0)
         return;
@@ -117,19 +117,19 @@ static void merge(struct slot *to, const struct slot *from)
 }
 
 /* Moves the slots, and combines them if necessary, so that there is one for this multiple of the present step. */
-static void make_room(struct kap_rule_curve *c, int64_t wanted)
+static void extend_slots(struct kap_rule_curve *c, int64_t step)
 {
-    const int64_t low = KAP_MIN(c->first, wanted), high = KAP_MAX(c->first + (int64_t)c->n - 1, wanted);
+    const int64_t low = KAP_MIN(c->first_step, step), high = KAP_MAX(c->first_step + (int64_t)c->n - 1, step);
     int64_t factor = 1;
-    while (floor_div(high, factor) - floor_div(low, factor) >= SLOTS)
+    while (floor_div(high, factor) - floor_div(low, factor) >= MAX_SLOTS)
         factor *= 2;
-    KAP_AUTO_FREE struct slot *moved = KAP_ARRAY(struct slot, SLOTS);
+    KAP_AUTO_FREE struct slot *moved = KAP_ARRAY(struct slot, MAX_SLOTS);
     const int64_t first = floor_div(low, factor);
     for (size_t i = 0; i < c->n; i++)
-        merge(&moved[floor_div(c->first + (int64_t)i, factor) - first], &c->slots[i]);
+        merge_slot(&moved[floor_div(c->first_step + (int64_t)i, factor) - first], &c->slots[i]);
     memcpy(c->slots, moved, sizeof c->slots);
     c->n = (size_t)(floor_div(high, factor) - first + 1);
-    c->first = first;
+    c->first_step = first;
     c->step_s *= factor;
 }
 
@@ -138,32 +138,32 @@ static void add_value(struct kap_rule_curve *c, const struct kap_point *p)
     const struct kap_value *v = kap_point_field(p, c->field);
     if (!v || !is_number(v) || p->time_ns < c->b->from_ns)
         return;
-    const int64_t time_s = floor_div(p->time_ns, KAP_S), wanted = floor_div(time_s, c->step_s);
+    const int64_t time_s = floor_div(p->time_ns, KAP_S), step = floor_div(time_s, c->step_s);
     if (c->n == 0)
-        c->first = wanted;
-    if (wanted < c->first || wanted >= c->first + SLOTS)
-        make_room(c, wanted);
-    const size_t i = (size_t)(floor_div(time_s, c->step_s) - c->first);
-    const double value = number_of(v);
-    merge(&c->slots[i], &(struct slot){ value, value, value, 1 });
+        c->first_step = step;
+    if (step < c->first_step || step >= c->first_step + MAX_SLOTS)
+        extend_slots(c, step);
+    const size_t i = (size_t)(floor_div(time_s, c->step_s) - c->first_step);
+    const double value = to_double(v);
+    merge_slot(&c->slots[i], &(struct slot){ value, value, value, 1 });
     c->n = KAP_MAX(c->n, i + 1);
 }
 
-static bool is_wanted(const struct kap_rule_curve *c, const struct kap_group *g)
+static bool is_group_included(const struct kap_rule_curve *c, const struct kap_group *g)
 {
     return !c->b->curve_group.p || (g && kap_str_eq(kap_group_id(g), c->b->curve_group));
 }
 
 static void on_point(void *ctx, const struct kap_point *p)
 {
-    if (is_wanted(ctx, p->group))
+    if (is_group_included(ctx, p->group))
         add_value(ctx, p);
 }
 
-static void on_begin(void *ctx, const struct kap_batch_begin *b)
+static void on_batch_begin(void *ctx, const struct kap_batch_begin *b)
 {
     struct kap_rule_curve *c = ctx;
-    c->is_batch_wanted = is_wanted(c, b->group);
+    c->is_batch_wanted = is_group_included(c, b->group);
 }
 
 static void on_batch_point(void *ctx, const struct kap_point *p)
@@ -176,13 +176,13 @@ static void on_batch_point(void *ctx, const struct kap_point *p)
 /* --- life --- */
 
 struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const struct kap_graph *g,
-                                          struct kap_runner *rig)
+                                          struct kap_runner *runner)
 {
     size_t i = 0;
     while (i < g->n && !is_of_kind(g->nodes[i], &kap_node_alert))
         i++;
     struct kap_rule_curve *c = KAP_NEW(struct kap_rule_curve);
-    const struct kap_graph_node *source = i < g->n ? find_source(c, g->nodes[i]) : NULL;
+    const struct kap_graph_node *source = i < g->n ? select_field(c, g->nodes[i]) : NULL;
     if (!source) {
         kap_free(c);
         return NULL;
@@ -190,9 +190,9 @@ struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const st
     c->b = b;
     c->step_s = 1;
     const struct kap_capture capture = {
-        .point = on_point, .begin = on_begin, .batch_point = on_batch_point, .ctx = c
+        .point = on_point, .begin = on_batch_begin, .batch_point = on_batch_point, .ctx = c
     };
-    kap_runner_capture(rig, source->name, &capture);
+    kap_runner_capture(runner, source->name, &capture);
     return c;
 }
 
@@ -210,7 +210,7 @@ json_t *kap_rule_curve_json(const struct kap_rule_curve *c)
         json_array_append_new(limits, json_pack("{s:f,s:i}", "value", c->limits[i].value, "line", c->limits[i].line));
     for (size_t i = 0; i < c->n; i++) {
         const struct slot *s = &c->slots[i];
-        const json_int_t time_s = (c->first + (int64_t)i) * c->step_s;
+        const json_int_t time_s = (c->first_step + (int64_t)i) * c->step_s;
         if (s->n)
             json_array_append_new(values, json_pack("[I,f,f,f]", time_s, s->low, s->mean, s->high));
     }

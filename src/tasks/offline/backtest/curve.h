@@ -13,7 +13,7 @@ struct kap_rule_curve;
 
 /* Listens to the rig from now on. NULL: no condition of the rule reads a field. */
 struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const struct kap_graph *g,
-                                          struct kap_runner *rig);
+                                          struct kap_runner *runner);
 void kap_rule_curve_free(struct kap_rule_curve *c); /* NULL is fine */
 /* "curve" of the result; the caller's. NULL: there is no curve, or it has no value. */
 json_t *kap_rule_curve_json(const struct kap_rule_curve *c);

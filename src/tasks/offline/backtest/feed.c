@@ -10,12 +10,12 @@
 
 /* --- the rules --- */
 
-void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_muted_registry *quiet,
+void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_muted_registry *muted,
                    struct kap_graph **graphs, size_t n)
 {
-    *f = (struct kap_feed){ .b = b, .quiet = quiet, .graphs = graphs, .n = n, .start_ns = NO_TIME };
+    *f = (struct kap_feed){ .b = b, .muted = muted, .graphs = graphs, .n = n, .start_ns = NO_TIME };
     f->left_out = json_array();
-    f->reads = KAP_ARRAY(bool, n + 1);
+    f->rule_reads_dbrp = KAP_ARRAY(bool, n + 1);
     kap_feed_reset(f);
 }
 
@@ -24,26 +24,26 @@ void kap_feed_reset(struct kap_feed *f)
     for (size_t i = 0; f->rules && i < f->n; i++)
         kap_rule_free(f->rules[i]);
     kap_free((void *)KAP_STEAL(f->rules));
-    f->counts = false;
+    f->is_in_range = false;
     f->points = 0;
     f->first_ns = f->last_ns = NO_TIME;
 }
 
-void kap_feed_close(struct kap_feed *f)
+void kap_feed_done(struct kap_feed *f)
 {
     kap_feed_reset(f);
-    kap_past_points_free(f->lines);
+    kap_past_points_free(f->file_points);
     kap_buf_done(&f->source);
-    kap_free(f->reads);
+    kap_free(f->rule_reads_dbrp);
     json_decref(f->left_out);
 }
 
 /* Event IDs often contain the name, so a rule runs under that of the task which it is to replace. */
-static struct kap_str task_of(const struct kap_backtest *b, size_t rule)
+static struct kap_str choose_task_id(const struct kap_backtest *b, size_t rule)
 {
-    const size_t own = rule < b->nscripts ? rule : 0;
-    if (b->tasks[own].n || b->tasks[1 - own].n)
-        return b->tasks[own].n ? b->tasks[own] : b->tasks[1 - own];
+    const size_t script = rule < b->nscripts ? rule : 0;
+    if (b->tasks[script].n || b->tasks[1 - script].n)
+        return b->tasks[script].n ? b->tasks[script] : b->tasks[1 - script];
     struct kap_str name = b->scripts[0].name;
     const char *slash = name.n ? memrchr(name.p, '/', name.n) : NULL;
     if (slash)
@@ -59,21 +59,21 @@ enum kap_status kap_feed_start_rules(struct kap_feed *f, int64_t start_ns, struc
         return KAP_OK;
     f->rules = KAP_ARRAY(struct kap_rule *, f->n + 1);
     for (size_t i = 0; i < f->n; i++)
-        KAP_TRY(kap_rule_new(f->b, f->quiet, f->graphs[i], task_of(f->b, i), start_ns, &f->rules[i], err));
+        KAP_TRY(kap_rule_new(f->b, f->muted, f->graphs[i], choose_task_id(f->b, i), start_ns, &f->rules[i], err));
     if (f->b->curve)
         kap_rule_record_curve(f->rules[0]);
     return KAP_OK;
 }
 
-enum kap_status kap_feed_enter(struct kap_feed *f, struct kap_error *err)
+enum kap_status kap_feed_begin_range(struct kap_feed *f, struct kap_error *err)
 {
-    for (size_t i = 0; !f->counts && f->b->from_ns != NO_TIME && i < f->n; i++)
+    for (size_t i = 0; !f->is_in_range && f->b->from_ns != NO_TIME && i < f->n; i++)
         KAP_TRY(kap_rule_count_from(f->rules[i], f->b->from_ns, err));
-    f->counts = true;
+    f->is_in_range = true;
     return KAP_OK;
 }
 
-void kap_feed_note(const struct kap_feed *f, int line, const char *subject, const char *fmt, ...)
+void kap_feed_add_remark(const struct kap_feed *f, int line, const char *subject, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -86,7 +86,7 @@ void kap_feed_note(const struct kap_feed *f, int line, const char *subject, cons
 
 void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points)
 {
-    if (!f->counts)
+    if (!f->is_in_range)
         return;
     f->first_ns = f->first_ns == NO_TIME ? time_ns : KAP_MIN(f->first_ns, time_ns);
     f->last_ns = KAP_MAX(f->last_ns, time_ns);
@@ -96,7 +96,7 @@ void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points)
         f->b->progress(f->b->ctx, time_ns, f->points);
 }
 
-static bool is_too_late(const struct kap_backtest *b, int64_t time_ns)
+static bool is_after_range(const struct kap_backtest *b, int64_t time_ns)
 {
     return b->to_ns != NO_TIME && time_ns >= b->to_ns;
 }
@@ -108,30 +108,31 @@ static void find_readers(struct kap_feed *f, const struct kap_point *p)
     f->rp = p->rp;
     for (size_t i = 0; i < f->n; i++) {
         const struct kap_graph *g = f->graphs[i];
-        f->reads[i] = f->b->data != NULL;
+        f->rule_reads_dbrp[i] = f->b->data != NULL;
         for (size_t k = 0; k < g->ndbrps; k++)
-            f->reads[i] |= kap_sym(g->dbrps[k].db) == p->db && kap_sym(g->dbrps[k].rp) == p->rp;
+            f->rule_reads_dbrp[i] |= kap_sym(g->dbrps[k].db) == p->db && kap_sym(g->dbrps[k].rp) == p->rp;
     }
 }
 
 enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
-    if (is_too_late(f->b, p->time_ns))
+    if (is_after_range(f->b, p->time_ns))
         return KAP_OK;
-    if (!f->counts && clock_ns >= f->b->from_ns)
-        KAP_TRY(kap_feed_enter(f, err));
+    if (!f->is_in_range && clock_ns >= f->b->from_ns)
+        KAP_TRY(kap_feed_begin_range(f, err));
     if (p->db != f->db || p->rp != f->rp)
         find_readers(f, p);
     kap_feed_count(f, p->time_ns, 1);
     for (size_t i = 0; i < f->n; i++)
-        if (f->reads[i])
-            KAP_TRY(kap_rule_point(f->rules[i], p, clock_ns, err));
+        if (f->rule_reads_dbrp[i])
+            KAP_TRY(kap_rule_feed_point(f->rules[i], p, clock_ns, err));
     return f->b->cancel && atomic_load(f->b->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
 /* --- recordings --- */
 
-static enum kap_status feed_recorded(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
+static enum kap_status feed_recorded_point(void *ctx, const struct kap_point *p, int64_t clock_ns,
+                                           struct kap_error *err)
 {
     return kap_feed_point(ctx, p, clock_ns, err);
 }
@@ -139,35 +140,35 @@ static enum kap_status feed_recorded(void *ctx, const struct kap_point *p, int64
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct kap_feed *f = ctx;
-    if (is_too_late(f->b, b->time_ns))
+    if (is_after_range(f->b, b->time_ns))
         return KAP_OK;
     if (b->time_ns >= f->b->from_ns)
-        KAP_TRY(kap_feed_enter(f, err));
+        KAP_TRY(kap_feed_begin_range(f, err));
     kap_feed_count(f, b->time_ns, b->n);
     for (size_t i = 0; i < f->n; i++) {
         size_t n;
-        KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_nodes(f->graphs[i], &n);
-        KAP_TRY(kap_rule_block(f->rules[i], nodes[query]->name, b, err));
+        KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_list_nodes(f->graphs[i], &n);
+        KAP_TRY(kap_rule_feed_block(f->rules[i], nodes[query]->name, b, err));
     }
     return KAP_OK;
 }
 
-static enum kap_status check_queries(const struct kap_feed *f, size_t recorded, struct kap_error *err)
+static enum kap_status check_query_count(const struct kap_feed *f, size_t recorded, struct kap_error *err)
 {
     for (size_t i = 0; i < f->n; i++) {
         size_t n;
-        kap_free((void *)kap_batch_source_nodes(f->graphs[i], &n));
+        kap_free((void *)kap_batch_source_list_nodes(f->graphs[i], &n));
         if (n != recorded)
             return kap_fail(err, KAP_EINVAL, "the recording is of %zu queries, the rule has %zu", recorded, n);
     }
     return KAP_OK;
 }
 
-static enum kap_status feed_batches(struct kap_feed *f, struct kap_error *err)
+static enum kap_status feed_batch_recording(struct kap_feed *f, struct kap_error *err)
 {
     struct kap_brpl_reader *r;
     KAP_TRY(kap_brpl_open(f->b->data, &r, err));
-    enum kap_status st = check_queries(f, kap_brpl_queries(r), err);
+    enum kap_status st = check_query_count(f, kap_brpl_query_count(r), err);
     if (st == KAP_OK)
         st = kap_brpl_each(r, feed_block, f, err);
     kap_brpl_close(r);
@@ -186,14 +187,14 @@ static enum kap_status feed_line_point(void *ctx, const struct kap_point *p, str
     return kap_feed_point(ctx, p, p->time_ns, err);
 }
 
-static enum kap_status open_file(struct kap_feed *f, struct kap_error *err)
+static enum kap_status start_rules_for_file(struct kap_feed *f, struct kap_error *err)
 {
     const char *path = f->b->data;
     enum kap_status st;
     if (ends_with(path, ".srpl"))
-        st = kap_srpl_start(path, &f->start_ns, err);
+        st = kap_srpl_read_start_time(path, &f->start_ns, err);
     else if (ends_with(path, ".brpl"))
-        st = kap_brpl_start(path, &f->start_ns, err);
+        st = kap_brpl_read_start_time(path, &f->start_ns, err);
     else
         st = kap_feed_read_lines(f, err);
     if (st != KAP_OK)
@@ -209,16 +210,16 @@ static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
     if (is_batch != ends_with(f->b->data, ".brpl"))
         return kap_fail(err, KAP_EINVAL, "a %s rule takes %s", is_batch ? "batch" : "stream",
                         is_batch ? "recordings *.brpl" : "recordings *.srpl and line protocol");
-    if (f->lines)
-        return kap_past_points_each(f->lines, feed_line_point, f, err);
-    return is_batch ? feed_batches(f, err) : kap_srpl_each(f->b->data, feed_recorded, f, err);
+    if (f->file_points)
+        return kap_past_points_each(f->file_points, feed_line_point, f, err);
+    return is_batch ? feed_batch_recording(f, err) : kap_srpl_each(f->b->data, feed_recorded_point, f, err);
 }
 
 static enum kap_status feed_all(struct kap_feed *f, struct kap_error *err)
 {
     if (!f->b->data)
         return f->graphs[0]->type == KAP_TASK_BATCH ? kap_feed_queries(f, err) : kap_feed_measurements(f, err);
-    KAP_TRY(open_file(f, err));
+    KAP_TRY(start_rules_for_file(f, err));
     return feed_file(f, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", f->b->data);
 }
 
@@ -228,7 +229,7 @@ enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err)
     KAP_TRY(kap_feed_start_rules(f, f->b->from_ns, err));
     if (f->points == 0 && !f->has_data)
         return kap_fail(err, KAP_ENOTFOUND, "there are no points in that range: %s", kap_buf_str(&f->source).p);
-    KAP_TRY(kap_feed_enter(f, err));
+    KAP_TRY(kap_feed_begin_range(f, err));
     for (size_t i = 0; i < f->n; i++)
         KAP_TRY(kap_rule_finish(f->rules[i], f->b->to_ns == NO_TIME ? f->last_ns : f->b->to_ns, err));
     return KAP_OK;

@@ -9,10 +9,10 @@
 #include <errno.h>
 #include <zlib.h>
 
-#define PIECE_BYTES (1 << 20)
-#define BLOCK_POINTS 500000 /* that are held as they are, before they are packed */
+#define CHUNK_BYTES (1 << 20)
+#define MAX_BUFFERED_POINTS 500000 /* that are held as they are, before they are packed */
 
-struct lines {
+struct line_loader {
     struct kap_feed *feed;
     const struct kap_sym *db, *rp;
     struct kap_line_parser *parser;
@@ -20,26 +20,26 @@ struct lines {
     struct kap_source source;
     struct kap_line_batch batch;
     struct kap_map *blocks; /* by series */
-    size_t held;
-    struct kap_buf rest; /* that was read */
+    size_t nbuffered;
+    struct kap_buf unparsed; /* that was read */
     struct kap_error first_bad;
 };
 
 /* They are sorted and packed. */
-static void pack_blocks(struct lines *l)
+static void pack_blocks(struct line_loader *l)
 {
     size_t i = 0;
     void *b;
     while (kap_map_next(l->blocks, &i, NULL, &b)) {
-        kap_past_points_add(l->feed->lines, l->db, l->rp, b);
+        kap_past_points_add(l->feed->file_points, l->db, l->rp, b);
         kap_block_free(b);
     }
     kap_map_free(l->blocks);
     l->blocks = kap_map_new();
-    l->held = 0;
+    l->nbuffered = 0;
 }
 
-static void hold_point(struct lines *l, const struct kap_point *p)
+static void buffer_point(struct line_loader *l, const struct kap_point *p)
 {
     const void *const key[] = { p->name, p->tags }; /* both are interned while the cache has the series */
     const struct kap_str series = kap_strn((const char *)key, sizeof key);
@@ -50,61 +50,61 @@ static void hold_point(struct lines *l, const struct kap_point *p)
     }
     kap_block_add(b, p->time_ns, NULL, p->fields, p->nfields);
     l->feed->start_ns = l->feed->start_ns == NO_TIME ? p->time_ns : KAP_MIN(l->feed->start_ns, p->time_ns);
-    l->held++;
+    l->nbuffered++;
 }
 
-static void count_bad(void *ctx, size_t number, struct kap_str line, const char *why)
+static void on_bad_line(void *ctx, size_t number, struct kap_str line, const char *why)
 {
-    struct lines *l = ctx;
+    struct line_loader *l = ctx;
     if (l->feed->bad_lines++ == 0)
         (void)kap_fail(&l->first_bad, KAP_EINVAL, "\"%.*s\": %s", (int)KAP_MIN(line.n, 200), line.p, why);
 }
 
-static void read_text(struct lines *l, struct kap_str text)
+static void parse_lines(struct line_loader *l, struct kap_str text)
 {
-    struct kap_line_options options = { .bad_line = count_bad, .bad_line_ctx = l, .now_ns = l->feed->b->now_ns };
+    struct kap_line_options options = { .bad_line = on_bad_line, .bad_line_ctx = l, .now_ns = l->feed->b->now_ns };
     struct kap_error ignored; /* bad lines are counted */
     (void)kap_line_parse(l->parser, l->cache, &l->source, text, &options, &l->batch, &ignored);
     for (size_t i = 0; i < l->batch.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&l->batch, i, &room, &p);
-        hold_point(l, &p);
+        buffer_point(l, &p);
     }
-    if (l->held > BLOCK_POINTS)
+    if (l->nbuffered > MAX_BUFFERED_POINTS)
         pack_blocks(l);
     kap_line_batch_clear(&l->batch);
 }
 
 /* Whole lines; what is behind the last newline waits. */
-static void read_piece(struct lines *l, const char *p, size_t n)
+static void parse_chunk(struct line_loader *l, const char *p, size_t n)
 {
     const char *end = memrchr(p, '\n', n);
     const size_t whole = end ? (size_t)(end - p) + 1 : 0;
-    kap_buf_addn(&l->rest, p, whole);
+    kap_buf_addn(&l->unparsed, p, whole);
     if (whole) {
-        read_text(l, kap_buf_str(&l->rest));
-        kap_buf_reset(&l->rest);
+        parse_lines(l, kap_buf_str(&l->unparsed));
+        kap_buf_reset(&l->unparsed);
     }
-    kap_buf_addn(&l->rest, p + whole, n - whole);
+    kap_buf_addn(&l->unparsed, p + whole, n - whole);
 }
 
-static enum kap_status read_file(struct lines *l, const char *path, struct kap_error *err)
+static enum kap_status read_file(struct line_loader *l, const char *path, struct kap_error *err)
 {
     gzFile gz = gzopen(path, "rbe");
     if (!gz)
         return kap_fail(err, KAP_EIO, "%s", strerror(errno));
-    KAP_AUTO_FREE char *piece = kap_alloc(PIECE_BYTES);
+    KAP_AUTO_FREE char *chunk = kap_alloc(CHUNK_BYTES);
     int n;
-    while ((n = gzread(gz, piece, PIECE_BYTES)) > 0)
-        read_piece(l, piece, (size_t)n);
-    read_text(l, kap_buf_str(&l->rest));
+    while ((n = gzread(gz, chunk, CHUNK_BYTES)) > 0)
+        parse_chunk(l, chunk, (size_t)n);
+    parse_lines(l, kap_buf_str(&l->unparsed));
     gzclose(gz);
     return n < 0 ? kap_fail(err, KAP_EIO, "the file cannot be read, or its gzip is damaged") : KAP_OK;
 }
 
 /* The database of lines is not in the file: it is the one that the rule reads. */
-static void find_database(struct lines *l)
+static void choose_database(struct line_loader *l)
 {
     const struct kap_backtest *b = l->feed->b;
     l->db = l->rp = kap_sym_empty;
@@ -116,11 +116,11 @@ static void find_database(struct lines *l)
 
 enum kap_status kap_feed_read_lines(struct kap_feed *f, struct kap_error *err)
 {
-    struct lines l = { .feed = f, .parser = kap_line_parser_new(), .blocks = kap_map_new() };
+    struct line_loader l = { .feed = f, .parser = kap_line_parser_new(), .blocks = kap_map_new() };
     l.cache = kap_series_cache_new(1 << 20, NULL);
-    f->lines = kap_past_points_new();
+    f->file_points = kap_past_points_new();
     f->start_ns = NO_TIME;
-    find_database(&l);
+    choose_database(&l);
     l.source = (struct kap_source){ l.db, l.rp, 0 };
     enum kap_status st = read_file(&l, f->b->data, err);
     pack_blocks(&l);
@@ -130,6 +130,6 @@ enum kap_status kap_feed_read_lines(struct kap_feed *f, struct kap_error *err)
     kap_line_batch_done(&l.batch);
     kap_series_cache_free(l.cache);
     kap_line_parser_free(l.parser);
-    kap_buf_done(&l.rest);
+    kap_buf_done(&l.unparsed);
     return st;
 }

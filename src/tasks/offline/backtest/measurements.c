@@ -6,22 +6,22 @@
 #include "inputs/backfill/sources.h"
 #include "stream/runtime/lookback.h"
 
-#define LEAD_NS \
-    (10 * KAP_MINUTE)        /* with full nodes before the range, so that alerts have their levels when it begins */
-#define INTERVAL_NS KAP_HOUR /* longer ones between two points are not looked for */
-#define ATTEMPTS 8           /* to find a range that is short enough */
+#define EXTRA_LEAD_NS \
+    (10 * KAP_MINUTE)            /* with full nodes before the range, so that alerts have their levels when it begins */
+#define MAX_INTERVAL_NS KAP_HOUR /* longer ones between two points are not looked for */
+#define MAX_ATTEMPTS 8           /* to find a range that is short enough */
 
-static int64_t earlier(int64_t time_ns, int64_t by_ns)
+static int64_t subtract_time(int64_t time_ns, int64_t by_ns)
 {
     int64_t ret;
     return __builtin_sub_overflow(time_ns, by_ns, &ret) ? INT64_MIN : ret;
 }
 
-static struct kap_past_query query_of(const struct kap_backtest *b, const struct kap_past_sources *s, int64_t from_ns,
-                                      int64_t to_ns)
+static struct kap_past_query make_query(const struct kap_backtest *b, const struct kap_past_sources *s, int64_t from_ns,
+                                        int64_t to_ns)
 {
     return (struct kap_past_query){
-        .log = b->log,
+        .log = b->input_log,
         .influxdb = b->influxdb,
         .sources = s->v,
         .nsources = s->n,
@@ -29,7 +29,7 @@ static struct kap_past_query query_of(const struct kap_backtest *b, const struct
         .to_ns = to_ns,
         .now_ns = b->now_ns,
         .max_points = b->max_points ? b->max_points : KAP_BACKTEST_POINTS,
-        .folder = b->folder,
+        .cache_folder = b->cache_folder,
         .cache_bytes = b->cache_bytes,
         .refresh = b->refresh,
         .cancel = b->cancel,
@@ -47,11 +47,11 @@ static enum kap_status find_interval(const struct kap_backtest *b, const struct 
     const int64_t ends_ns[] = { b->from_ns, b->to_ns };
     *ret = 0;
     for (size_t i = 0; i < KAP_COUNT(ends_ns) && *ret == 0; i++) {
-        const struct kap_past_query q = query_of(b, s, earlier(ends_ns[i], INTERVAL_NS), ends_ns[i]);
+        const struct kap_past_query q = make_query(b, s, subtract_time(ends_ns[i], MAX_INTERVAL_NS), ends_ns[i]);
         if (q.from_ns > INT64_MIN)
             KAP_TRY(kap_past_interval(&q, ret, err));
     }
-    *ret = *ret ? *ret : INTERVAL_NS;
+    *ret = *ret ? *ret : MAX_INTERVAL_NS;
     return KAP_OK;
 }
 
@@ -64,12 +64,12 @@ static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past
     for (size_t i = 0; i < f->n; i++) {
         if (interval_ns == 1 && kap_graph_lookback_all(f->graphs[i], 1).counts_points)
             KAP_TRY(find_interval(f->b, s, &interval_ns, err));
-        const struct kap_graph_lookback reach = kap_graph_lookback_all(f->graphs[i], interval_ns);
-        const int64_t most_ns = INT64_MAX / 4;
-        *ret = KAP_MAX(*ret, KAP_MIN(reach.ns, most_ns) + 2 * KAP_MIN(reach.interval_ns, most_ns) + LEAD_NS);
-        if (i == 0 && reach.unlimited)
-            kap_feed_note(f, reach.unlimited->line, reach.unlimited->type->name,
-                          "it depends on all points that ever came, and begins shortly before the range");
+        const struct kap_graph_lookback lookback = kap_graph_lookback_all(f->graphs[i], interval_ns);
+        const int64_t max_ns = INT64_MAX / 4;
+        *ret = KAP_MAX(*ret, KAP_MIN(lookback.ns, max_ns) + 2 * KAP_MIN(lookback.interval_ns, max_ns) + EXTRA_LEAD_NS);
+        if (i == 0 && lookback.unlimited_node)
+            kap_feed_add_remark(f, lookback.unlimited_node->line, lookback.unlimited_node->type->name,
+                                "it depends on all points that ever came, and begins shortly before the range");
     }
     return KAP_OK;
 }
@@ -77,7 +77,7 @@ static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past
 /* --- reading --- */
 
 /* The rules start with the first point: a deadman would take the time before it for silence. */
-static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
+static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     struct kap_feed *f = ctx;
     if (!f->rules)
@@ -92,16 +92,16 @@ static enum kap_status read_range(struct kap_feed *f, const struct kap_past_sour
     struct kap_backtest *b = f->b;
     for (int attempt = 1;; attempt++) {
         int64_t fitting_ns = NO_TIME;
-        struct kap_past_query q = query_of(b, s, earlier(b->from_ns, lead_ns), b->to_ns);
+        struct kap_past_query q = make_query(b, s, subtract_time(b->from_ns, lead_ns), b->to_ns);
         q.fitting_from_ns = &fitting_ns;
-        const enum kap_status st = kap_past_read(&q, take_point, f, err);
+        const enum kap_status st = kap_past_read(&q, on_point, f, err);
         if (st == KAP_OK && attempt > 1)
-            kap_feed_note(f, 0, "range", "it was shortened, as a backtest reads %g million points at most",
-                          (double)q.max_points / 1e6);
+            kap_feed_add_remark(f, 0, "range", "it was shortened, as a backtest reads %g million points at most",
+                                (double)q.max_points / 1e6);
         if (fitting_ns == NO_TIME)
             return st;
-        const int64_t from_ns = earlier(fitting_ns, -lead_ns);
-        if (attempt == ATTEMPTS || from_ns <= b->from_ns || from_ns >= b->to_ns - KAP_MINUTE)
+        const int64_t from_ns = subtract_time(fitting_ns, -lead_ns);
+        if (attempt == MAX_ATTEMPTS || from_ns <= b->from_ns || from_ns >= b->to_ns - KAP_MINUTE)
             return kap_wrap(err, "no range is short enough, with the past that the nodes need before it");
         b->from_ns = from_ns - from_ns % KAP_MINUTE + KAP_MINUTE;
         kap_feed_reset(f);
@@ -109,64 +109,64 @@ static enum kap_status read_range(struct kap_feed *f, const struct kap_past_sour
 }
 
 /* A rule about rare events may get no point. That is a result, if the measurements have any. */
-static enum kap_status look_without_conditions(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+static enum kap_status check_unfiltered_data(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
-    if (f->points || !kap_past_sources_unfilter(s))
+    if (f->points || !kap_past_sources_drop_filters(s))
         return KAP_OK;
-    const struct kap_past_query q = query_of(f->b, s, f->b->from_ns, f->b->to_ns);
-    KAP_TRY(kap_past_any(&q, &f->has_data, err));
-    kap_feed_note(f, 0, "from", "no series with points in the range has the tags that its condition asks for");
+    const struct kap_past_query q = make_query(f->b, s, f->b->from_ns, f->b->to_ns);
+    KAP_TRY(kap_past_has_points(&q, &f->has_data, err));
+    kap_feed_add_remark(f, 0, "from", "no series with points in the range has the tags that its condition asks for");
     return KAP_OK;
 }
 
-static void name_sources(const struct kap_backtest *b, const struct kap_past_sources *s, struct kap_buf *to)
+static void describe_sources(const struct kap_backtest *b, const struct kap_past_sources *s, struct kap_buf *to)
 {
     kap_buf_reset(to);
     for (size_t i = 0; i < s->n; i++)
         kap_buf_addf(to, "%s%.*s.%.*s.%.*s", i ? ", " : "", KAP_STR_ARG(s->v[i].db), KAP_STR_ARG(s->v[i].rp),
                      KAP_STR_ARG(s->v[i].measurement.n ? s->v[i].measurement : KAP_STR("*")));
-    kap_buf_adds(to, !b->log       ? " from InfluxDB "
+    kap_buf_adds(to, !b->input_log ? " from InfluxDB "
                      : b->influxdb ? " from the input log and InfluxDB "
                                    : " from the input log");
     if (b->influxdb)
-        (void)kap_influxdb_name(b->influxdb, b->cluster, to);
+        (void)kap_influxdb_resolve_name(b->influxdb, b->cluster, to);
 }
 
 static enum kap_status read_sources(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
     int64_t lead_ns;
-    name_sources(f->b, s, &f->source);
+    describe_sources(f->b, s, &f->source);
     KAP_TRY(find_lead(f, s, &lead_ns, err));
     KAP_TRY(read_range(f, s, lead_ns, err));
-    return look_without_conditions(f, s, err);
+    return check_unfiltered_data(f, s, err);
 }
 
 static bool log_has_points(const struct kap_backtest *b, const struct kap_past_sources *s)
 {
-    struct kap_past_query q = query_of(b, s, b->from_ns, b->to_ns);
-    struct kap_error never;
+    struct kap_past_query q = make_query(b, s, b->from_ns, b->to_ns);
+    struct kap_error ignored;
     bool has = false;
     q.influxdb = NULL;
-    return kap_past_any(&q, &has, &never) == KAP_OK && has;
+    return kap_past_has_points(&q, &has, &ignored) == KAP_OK && has;
 }
 
 /* An InfluxDB that is named is read alone. If the default one fails, or lacks the database, the log still gives a result. */
-static enum kap_status read_all(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+static enum kap_status choose_stores_and_read(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
     struct kap_backtest *b = f->b;
     if (s->n == 0)
         return kap_fail(err, KAP_EINVAL, "the rule reads none of its databases: from() names others");
-    if (b->log && b->cluster.n == 0 && kap_influxdb_check(b->influxdb, b->cluster, NULL) != KAP_OK)
+    if (b->input_log && b->cluster.n == 0 && kap_influxdb_check_configured(b->influxdb, b->cluster, NULL) != KAP_OK)
         b->influxdb = NULL;
     else if (b->cluster.n || !log_has_points(b, s))
-        b->log = NULL;
+        b->input_log = NULL;
     const enum kap_status st = read_sources(f, s, err);
-    if (st == KAP_OK || !b->log || !b->influxdb || !kap_str_has_prefix(kap_str(err->msg), KAP_STR("InfluxDB ")))
+    if (st == KAP_OK || !b->input_log || !b->influxdb || !kap_str_has_prefix(kap_str(err->msg), KAP_STR("InfluxDB ")))
         return st;
     b->influxdb = NULL;
     kap_feed_reset(f);
     json_array_clear(f->left_out);
-    kap_feed_note(f, 0, "range", "only the points of the input log were read: %s", err->msg);
+    kap_feed_add_remark(f, 0, "range", "only the points of the input log were read: %s", err->msg);
     return read_sources(f, s, err);
 }
 
@@ -175,7 +175,7 @@ enum kap_status kap_feed_measurements(struct kap_feed *f, struct kap_error *err)
     struct kap_past_sources s = { .cluster = f->b->cluster };
     for (size_t i = 0; i < f->n; i++)
         kap_past_sources_add(&s, f->graphs[i], f->graphs[i]->dbrps, f->graphs[i]->ndbrps);
-    const enum kap_status st = read_all(f, &s, err);
+    const enum kap_status st = choose_stores_and_read(f, &s, err);
     kap_past_sources_done(&s);
     return st;
 }

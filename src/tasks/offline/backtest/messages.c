@@ -40,9 +40,9 @@ void kap_messages_add(struct kap_messages *m, struct kap_str id, int64_t now_ns)
     m->now_ns = now_ns;
     if (kap_map_get(m->waiting, id))
         return;
-    int64_t *came_ns = KAP_NEW(int64_t);
-    *came_ns = now_ns;
-    kap_map_put(m->waiting, id, came_ns);
+    int64_t *arrival_ns = KAP_NEW(int64_t);
+    *arrival_ns = now_ns;
+    kap_map_put(m->waiting, id, arrival_ns);
 }
 
 uint64_t kap_messages_send(struct kap_messages *m, int64_t until_ns)
@@ -51,13 +51,14 @@ uint64_t kap_messages_send(struct kap_messages *m, int64_t until_ns)
     void *oldest;
     for (size_t i = 0; kap_map_next(m->waiting, &i, NULL, &oldest); i = 0, sent++) {
         const int64_t oldest_ns = *(const int64_t *)oldest;
-        size_t most;
-        const int64_t at_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, m->now_ns, &most);
+        size_t nalerts;
+        const int64_t at_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, m->now_ns,
+                                             &nalerts);
         if (at_ns > until_ns)
             break;
-        m->now_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, at_ns, &most);
-        kap_burst_sent(&m->burst, most, oldest_ns, m->now_ns);
-        drop_oldest(m, most);
+        m->now_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, at_ns, &nalerts);
+        kap_burst_note_sent(&m->burst, nalerts, oldest_ns, m->now_ns);
+        drop_oldest(m, nalerts);
     }
     return sent;
 }

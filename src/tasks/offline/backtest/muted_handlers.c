@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "lang/pipeline/handler.h"
 
-static void make_quiet(struct kap_handler_type *t)
+static void mute_type(struct kap_handler_type *t)
 {
     if (t->internal)
         return;
@@ -25,7 +25,7 @@ void kap_muted_registry_init(struct kap_muted_registry *q, const struct kap_regi
     q->list = KAP_ARRAY(const struct kap_handler_type *, n + 1);
     for (size_t i = 0; i < n; i++) {
         q->types[i] = *from->handlers[i];
-        make_quiet(&q->types[i]);
+        mute_type(&q->types[i]);
         q->list[i] = &q->types[i];
     }
     q->registry = *from;

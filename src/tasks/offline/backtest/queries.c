@@ -11,129 +11,130 @@
 #define PROMETHEUS_TICKS_MAX 50000 /* the same for queryProm, whose ticks share range queries: a week at 15 s fits */
 #define PROGRESS_TICKS 100
 
-struct asker { /* a query node of a rule */
+struct scheduled_query { /* a query node of a rule */
     struct kap_batch_source *source;
     size_t rule;
     const char *node;
     int64_t next_ns;
-    bool ended;
+    bool has_ended;
 };
 
-struct asking {
+struct query_run {
     struct kap_feed *feed;
-    struct asker *v;
-    size_t n, cap, asked;
-    struct kap_buf question, other; /* that was asked last; one that may be the same */
+    struct scheduled_query *queries;
+    size_t n, cap, nsent;
+    struct kap_buf sent_key, other_key; /* that was asked last; one that may be the same */
     struct kap_block **blocks;
     size_t nblocks, blocks_cap;
 };
 
-static void move_on(const struct asking *a, struct asker *k, int64_t after_ns)
+static void advance_tick(const struct query_run *a, struct scheduled_query *k, int64_t after_ns)
 {
     const struct kap_backtest *b = a->feed->b;
-    k->ended = !kap_batch_source_next(k->source, after_ns, &k->next_ns) || k->next_ns >= b->to_ns ||
-               k->next_ns - kap_batch_source_offset(k->source) > b->now_ns;
+    k->has_ended = !kap_batch_source_next_past_tick(k->source, after_ns, &k->next_ns) || k->next_ns >= b->to_ns ||
+                   k->next_ns - kap_batch_source_offset(k->source) > b->now_ns;
 }
 
-static int get_most_ticks(const struct asking *a)
+static int get_tick_limit(const struct query_run *a)
 {
     for (size_t i = 0; i < a->n; i++)
-        if (!kap_batch_source_get_prometheus(a->v[i].source))
+        if (!kap_batch_source_get_prometheus(a->queries[i].source))
             return QUERIES_MAX;
     return PROMETHEUS_TICKS_MAX;
 }
 
-static bool has_too_many(const struct asking *a, int64_t from_ns)
+static bool has_too_many_ticks(const struct query_run *a, int64_t from_ns)
 {
-    const int most = get_most_ticks(a);
+    const int limit = get_tick_limit(a);
     int n = 0;
     for (size_t i = 0; i < a->n; i++) {
-        struct asker k = a->v[i];
-        if (i > 0 && k.rule != a->v[i - 1].rule)
+        struct scheduled_query k = a->queries[i];
+        if (i > 0 && k.rule != a->queries[i - 1].rule)
             n = 0;
-        k.ended = !kap_batch_source_due(k.source, from_ns, from_ns, &k.next_ns) || k.next_ns >= a->feed->b->to_ns;
-        for (; !k.ended; move_on(a, &k, k.next_ns))
-            if (++n > most)
+        k.has_ended = !kap_batch_source_next_live_tick(k.source, from_ns, from_ns, &k.next_ns) ||
+                      k.next_ns >= a->feed->b->to_ns;
+        for (; !k.has_ended; advance_tick(a, &k, k.next_ns))
+            if (++n > limit)
                 return true;
     }
     return false;
 }
 
 /* Keeps the end of the range, and finds its earliest beginning by bisection. */
-static void shorten(const struct asking *a)
+static void shorten_range(const struct query_run *a)
 {
     struct kap_backtest *b = a->feed->b;
     int64_t early_ns = b->from_ns, late_ns = b->to_ns;
-    if (!has_too_many(a, early_ns))
+    if (!has_too_many_ticks(a, early_ns))
         return;
     for (uint64_t span_ns; (span_ns = (uint64_t)late_ns - (uint64_t)early_ns) > 1;) {
         const int64_t middle_ns = early_ns + (int64_t)(span_ns / 2);
-        *(has_too_many(a, middle_ns) ? &early_ns : &late_ns) = middle_ns;
+        *(has_too_many_ticks(a, middle_ns) ? &early_ns : &late_ns) = middle_ns;
     }
     b->from_ns = KAP_MIN(kap_time_truncate(late_ns + KAP_S - 1, KAP_S), b->to_ns - 1);
-    kap_feed_note(a->feed, 0, "range", "it was shortened, as a backtest sends %d queries of a rule at most",
-                  get_most_ticks(a));
+    kap_feed_add_remark(a->feed, 0, "range", "it was shortened, as a backtest sends %d queries of a rule at most",
+                        get_tick_limit(a));
 }
 
 /* What the nodes need before the range. A query with an offset reads that much of the past itself. */
-static int64_t reach_of(const struct asking *a, size_t rule)
+static int64_t get_lookback(const struct query_run *a, size_t rule)
 {
-    const int64_t reach_ns = kap_graph_lookback_all(a->feed->graphs[rule], 1).ns;
+    const int64_t lookback_ns = kap_graph_lookback_all(a->feed->graphs[rule], 1).ns;
     int64_t offset_ns = 0;
     for (size_t i = 0; i < a->n; i++)
-        if (a->v[i].rule == rule)
-            offset_ns = KAP_MAX(offset_ns, kap_batch_source_offset(a->v[i].source));
-    return KAP_MAX(reach_ns - offset_ns, 0);
+        if (a->queries[i].rule == rule)
+            offset_ns = KAP_MAX(offset_ns, kap_batch_source_offset(a->queries[i].source));
+    return KAP_MAX(lookback_ns - offset_ns, 0);
 }
 
 /* Whole steps before the range: those that the nodes need, and one that gives the alerts their levels. */
-static int64_t start_of(const struct asking *a, const struct asker *k)
+static int64_t find_start_time(const struct query_run *a, const struct scheduled_query *k)
 {
-    const int64_t from_ns = a->feed->b->from_ns, reach_ns = reach_of(a, k->rule);
+    const int64_t from_ns = a->feed->b->from_ns, lookback_ns = get_lookback(a, k->rule);
     int64_t first_ns, second_ns, lead_ns, start_ns;
-    if (!kap_batch_source_next(k->source, from_ns, &first_ns) ||
-        !kap_batch_source_next(k->source, first_ns, &second_ns))
+    if (!kap_batch_source_next_past_tick(k->source, from_ns, &first_ns) ||
+        !kap_batch_source_next_past_tick(k->source, first_ns, &second_ns))
         return from_ns;
-    const int64_t step_ns = second_ns - first_ns, steps = reach_ns / step_ns + (reach_ns % step_ns > 0);
+    const int64_t step_ns = second_ns - first_ns, steps = lookback_ns / step_ns + (lookback_ns % step_ns > 0);
     const struct kap_graph_node *node = kap_batch_source_node(k->source);
-    const int most = get_most_ticks(a);
-    if (steps > most && k->rule == 0)
-        kap_feed_note(a->feed, node->line, node->type->name,
-                      "the nodes below need more than the %d queries that were sent before the range", most);
-    const bool overflows = __builtin_mul_overflow(KAP_MIN(steps, most) + 1, step_ns, &lead_ns) ||
+    const int limit = get_tick_limit(a);
+    if (steps > limit && k->rule == 0)
+        kap_feed_add_remark(a->feed, node->line, node->type->name,
+                            "the nodes below need more than the %d queries that were sent before the range", limit);
+    const bool overflows = __builtin_mul_overflow(KAP_MIN(steps, limit) + 1, step_ns, &lead_ns) ||
                            __builtin_sub_overflow(from_ns, lead_ns, &start_ns);
     return overflows ? from_ns : start_ns;
 }
 
-static enum kap_status begin(struct asking *a, struct kap_error *err)
+static enum kap_status start_schedules(struct query_run *a, struct kap_error *err)
 {
-    shorten(a);
+    shorten_range(a);
     int64_t earliest_ns = a->feed->b->from_ns;
     for (size_t i = 0; i < a->n; i++) {
-        const int64_t start_ns = start_of(a, &a->v[i]);
-        move_on(a, &a->v[i], start_ns);
+        const int64_t start_ns = find_start_time(a, &a->queries[i]);
+        advance_tick(a, &a->queries[i], start_ns);
         earliest_ns = KAP_MIN(earliest_ns, start_ns);
     }
     return kap_feed_start_rules(a->feed, earliest_ns, err);
 }
 
-static enum kap_status add_rule(struct asking *a, size_t rule, struct kap_error *err)
+static enum kap_status add_rule_queries(struct query_run *a, size_t rule, struct kap_error *err)
 {
     const struct kap_graph *g = a->feed->graphs[rule];
     size_t n;
-    KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_nodes(g, &n);
+    KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_list_nodes(g, &n);
     for (size_t i = 0; i < n; i++) {
         struct kap_batch_source *source;
         KAP_TRY(kap_batch_source_new(nodes[i], a->feed->b->zone, &source, err));
-        kap_batch_source_in_past(source);
-        KAP_GROW(a->v, a->cap, a->n + 1);
-        a->v[a->n++] = (struct asker){ .source = source, .rule = rule, .node = nodes[i]->name };
+        kap_batch_source_set_past(source);
+        KAP_GROW(a->queries, a->cap, a->n + 1);
+        a->queries[a->n++] = (struct scheduled_query){ .source = source, .rule = rule, .node = nodes[i]->name };
         KAP_TRY(kap_batch_source_check_dbrps(source, g->dbrps, g->ndbrps, err));
     }
     return KAP_OK;
 }
 
-static void drop_blocks(struct asking *a)
+static void drop_blocks(struct query_run *a)
 {
     for (size_t i = 0; i < a->nblocks; i++)
         kap_block_free(a->blocks[i]);
@@ -142,22 +143,23 @@ static void drop_blocks(struct asking *a)
 
 static enum kap_status keep_block(void *ctx, struct kap_block *b, struct kap_error *err)
 {
-    struct asking *a = ctx;
+    struct query_run *a = ctx;
     KAP_GROW(a->blocks, a->blocks_cap, a->nblocks + 1);
     a->blocks[a->nblocks++] = b;
     return KAP_OK;
 }
 
 /* Whom it asks, and what. The offset determines now() in Flux. */
-static void write_question(const struct asking *a, const struct asker *k, struct kap_buf *to)
+static void make_query_key(const struct query_run *a, const struct scheduled_query *k, struct kap_buf *to)
 {
     kap_buf_reset(to);
     (void)kap_batch_source_name_store(kap_batch_source_node(k->source), a->feed->b->influxdb, to);
     kap_buf_addf(to, "\n%lld\n", (long long)kap_batch_source_offset(k->source));
-    (void)kap_batch_source_text(k->source, k->next_ns, to);
+    (void)kap_batch_source_write_query(k->source, k->next_ns, to);
 }
 
-static enum kap_status blame(const struct asking *a, const struct asker *k, struct kap_error *err)
+static enum kap_status wrap_query_error(const struct query_run *a, const struct scheduled_query *k,
+                                        struct kap_error *err)
 {
     const struct kap_backtest *b = a->feed->b;
     const struct kap_graph_node *node = kap_batch_source_node(k->source);
@@ -169,60 +171,60 @@ static enum kap_status blame(const struct asking *a, const struct asker *k, stru
                     KAP_STR_ARG(b->scripts[k->rule < b->nscripts ? k->rule : 0].name), node->line, time.p);
 }
 
-static enum kap_status ask(struct asking *a, const struct asker *k, struct kap_error *err)
+static enum kap_status send_query(struct query_run *a, const struct scheduled_query *k, struct kap_error *err)
 {
     const struct kap_backtest *b = a->feed->b;
     if (k->next_ns > b->from_ns)
-        KAP_TRY(kap_feed_enter(a->feed, err));
-    write_question(a, k, &a->question);
-    a->asked += a->feed->counts;
+        KAP_TRY(kap_feed_begin_range(a->feed, err));
+    make_query_key(a, k, &a->sent_key);
+    a->nsent += a->feed->is_in_range;
     drop_blocks(a);
     struct kap_batch_request request = { .cancel = b->cancel, .last_tick_ns = b->to_ns };
-    if (kap_batch_source_ask(k->source, b->influxdb, k->next_ns, &request, keep_block, a, err) != KAP_OK)
-        return blame(a, k, err);
+    if (kap_batch_source_run_query(k->source, b->influxdb, k->next_ns, &request, keep_block, a, err) != KAP_OK)
+        return wrap_query_error(a, k, err);
     uint64_t points = 0;
     for (size_t i = 0; i < a->nblocks; i++) {
-        kap_batch_source_stamp(k->source, k->next_ns, a->blocks[i]);
+        kap_batch_source_set_block_time(k->source, k->next_ns, a->blocks[i]);
         points += a->blocks[i]->n;
     }
     kap_feed_count(a->feed, k->next_ns, points);
-    if (b->progress && (a->asked < QUERIES_MAX || a->asked % PROGRESS_TICKS == 0))
+    if (b->progress && (a->nsent < QUERIES_MAX || a->nsent % PROGRESS_TICKS == 0))
         b->progress(b->ctx, k->next_ns, a->feed->points);
     return KAP_OK;
 }
 
-static enum kap_status answer(const struct asking *a, const struct asker *k, struct kap_error *err)
+static enum kap_status feed_response(const struct query_run *a, const struct scheduled_query *k, struct kap_error *err)
 {
     struct kap_rule *rule = a->feed->rules[k->rule];
     for (size_t i = 0; i < a->nblocks; i++)
-        KAP_TRY(kap_rule_block(rule, k->node, a->blocks[i], err));
-    return kap_rule_answered(rule, k->node, k->next_ns, kap_batch_source_time(k->source, k->next_ns), err);
+        KAP_TRY(kap_rule_feed_block(rule, k->node, a->blocks[i], err));
+    return kap_rule_end_response(rule, k->node, k->next_ns, kap_batch_source_time(k->source, k->next_ns), err);
 }
 
-static struct asker *next_asker(const struct asking *a)
+static struct scheduled_query *find_next_query(const struct query_run *a)
 {
-    struct asker *best = NULL;
+    struct scheduled_query *best = NULL;
     for (size_t i = 0; i < a->n; i++)
-        if (!a->v[i].ended && (!best || a->v[i].next_ns < best->next_ns))
-            best = &a->v[i];
+        if (!a->queries[i].has_ended && (!best || a->queries[i].next_ns < best->next_ns))
+            best = &a->queries[i];
     return best;
 }
 
-static enum kap_status run(struct asking *a, struct kap_error *err)
+static enum kap_status run_queries(struct query_run *a, struct kap_error *err)
 {
-    struct asker *k;
-    while ((k = next_asker(a)) != NULL) {
+    struct scheduled_query *k;
+    while ((k = find_next_query(a)) != NULL) {
         const int64_t now_ns = k->next_ns;
-        KAP_TRY(ask(a, k, err));
+        KAP_TRY(send_query(a, k, err));
         for (size_t i = 0; i < a->n; i++) {
-            struct asker *other = &a->v[i];
-            if (other->ended || other->next_ns != now_ns)
+            struct scheduled_query *other = &a->queries[i];
+            if (other->has_ended || other->next_ns != now_ns)
                 continue;
-            write_question(a, other, &a->other);
-            if (!kap_str_eq(kap_buf_str(&a->other), kap_buf_str(&a->question)))
+            make_query_key(a, other, &a->other_key);
+            if (!kap_str_eq(kap_buf_str(&a->other_key), kap_buf_str(&a->sent_key)))
                 continue;
-            KAP_TRY(answer(a, other, err));
-            move_on(a, other, now_ns);
+            KAP_TRY(feed_response(a, other, err));
+            advance_tick(a, other, now_ns);
         }
         if (a->feed->b->cancel && atomic_load(a->feed->b->cancel))
             return kap_fail(err, KAP_ESTATE, "stopped");
@@ -232,21 +234,21 @@ static enum kap_status run(struct asking *a, struct kap_error *err)
 
 enum kap_status kap_feed_queries(struct kap_feed *f, struct kap_error *err)
 {
-    struct asking a = { .feed = f };
+    struct query_run a = { .feed = f };
     enum kap_status st = KAP_OK;
     for (size_t i = 0; st == KAP_OK && i < f->n; i++)
-        st = add_rule(&a, i, err);
+        st = add_rule_queries(&a, i, err);
     if (st == KAP_OK)
-        st = begin(&a, err);
+        st = start_schedules(&a, err);
     if (st == KAP_OK)
-        st = run(&a, err);
-    kap_buf_addf(&f->source, "%zu quer%s", a.asked, a.asked == 1 ? "y" : "ies");
+        st = run_queries(&a, err);
+    kap_buf_addf(&f->source, "%zu quer%s", a.nsent, a.nsent == 1 ? "y" : "ies");
     drop_blocks(&a);
     kap_free((void *)a.blocks);
-    kap_buf_done(&a.question);
-    kap_buf_done(&a.other);
+    kap_buf_done(&a.sent_key);
+    kap_buf_done(&a.other_key);
     for (size_t i = 0; i < a.n; i++)
-        kap_batch_source_free(a.v[i].source);
-    kap_free(a.v);
+        kap_batch_source_free(a.queries[i].source);
+    kap_free(a.queries);
     return st;
 }

@@ -10,73 +10,73 @@ static enum kap_status read_time(const json_t *tree, const char *key, int64_t *r
     return kap_time_parse_rfc3339(kap_json_get_str(tree, key), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
-static enum kap_status read_scripts(const json_t *list, struct kap_backtest_request *own, struct kap_backtest *ret,
+static enum kap_status read_scripts(const json_t *list, struct kap_backtest_request *storage, struct kap_backtest *ret,
                                     struct kap_error *err)
 {
     ret->nscripts = json_array_size(list);
-    if (ret->nscripts == 0 || ret->nscripts > KAP_COUNT(own->scripts))
+    if (ret->nscripts == 0 || ret->nscripts > KAP_COUNT(storage->scripts))
         return kap_fail(err, KAP_EINVAL, "there must be one script or two");
     for (size_t i = 0; i < ret->nscripts; i++) {
         const json_t *s = json_array_get(list, i);
-        own->scripts[i] = (struct kap_backtest_script){ kap_json_get_str(s, "name"), kap_json_get_str(s, "script"),
-                                                        json_object_get(s, "vars") };
+        storage->scripts[i] = (struct kap_backtest_script){ kap_json_get_str(s, "name"), kap_json_get_str(s, "script"),
+                                                            json_object_get(s, "vars") };
         ret->tasks[i] = kap_json_get_str(s, "task");
     }
-    ret->scripts = own->scripts;
+    ret->scripts = storage->scripts;
     return KAP_OK;
 }
 
-static void read_dbrps(const json_t *list, struct kap_backtest_request *own, struct kap_backtest *ret)
+static void read_dbrps(const json_t *list, struct kap_backtest_request *storage, struct kap_backtest *ret)
 {
     ret->ndbrps = json_array_size(list);
-    own->dbrps = KAP_ARRAY(struct kap_dbrp, ret->ndbrps + 1);
+    storage->dbrps = KAP_ARRAY(struct kap_dbrp, ret->ndbrps + 1);
     for (size_t i = 0; i < ret->ndbrps; i++)
-        own->dbrps[i] = (struct kap_dbrp){ kap_json_get_str(json_array_get(list, i), "db"),
-                                           kap_json_get_str(json_array_get(list, i), "rp") };
-    ret->dbrps = own->dbrps;
+        storage->dbrps[i] = (struct kap_dbrp){ kap_json_get_str(json_array_get(list, i), "db"),
+                                               kap_json_get_str(json_array_get(list, i), "rp") };
+    ret->dbrps = storage->dbrps;
 }
 
-static enum kap_status read_raised(const json_t *raised, struct kap_backtest_request *own, struct kap_backtest *ret,
+static enum kap_status read_raised(const json_t *raised, struct kap_backtest_request *storage, struct kap_backtest *ret,
                                    struct kap_error *err)
 {
     const json_t *list = json_object_get(raised, "alerts");
     ret->nraised = json_array_size(list);
     ret->raised_by = (size_t)kap_json_get_int(raised, "script");
-    own->raised = KAP_ARRAY(struct kap_backtest_raised, ret->nraised + 1);
+    storage->raised = KAP_ARRAY(struct kap_backtest_raised, ret->nraised + 1);
     if (ret->nraised && ret->raised_by >= ret->nscripts)
         return kap_fail(err, KAP_EINVAL, "raised: there is no such script");
     for (size_t i = 0; i < ret->nraised; i++) {
-        own->raised[i].id = kap_json_get_str(json_array_get(list, i), "id");
-        KAP_TRY(read_time(json_array_get(list, i), "time", &own->raised[i].time_ns, err));
+        storage->raised[i].id = kap_json_get_str(json_array_get(list, i), "id");
+        KAP_TRY(read_time(json_array_get(list, i), "time", &storage->raised[i].time_ns, err));
     }
-    ret->raised = own->raised;
+    ret->raised = storage->raised;
     return KAP_OK;
 }
 
-enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_request *own, struct kap_backtest *ret,
-                                  struct kap_error *err)
+enum kap_status kap_backtest_read_request(const json_t *tree, struct kap_backtest_request *storage,
+                                          struct kap_backtest *ret, struct kap_error *err)
 {
-    *own = (struct kap_backtest_request){ 0 };
-    KAP_TRY(read_scripts(json_object_get(tree, "scripts"), own, ret, err));
-    read_dbrps(json_object_get(tree, "dbrps"), own, ret);
+    *storage = (struct kap_backtest_request){ 0 };
+    KAP_TRY(read_scripts(json_object_get(tree, "scripts"), storage, ret, err));
+    read_dbrps(json_object_get(tree, "dbrps"), storage, ret);
     KAP_TRY(read_time(tree, "from", &ret->from_ns, err));
     KAP_TRY(read_time(tree, "to", &ret->to_ns, err));
     KAP_TRY(kap_duration_parse_influx(kap_json_get_str(tree, "long"), &ret->long_ns, err));
-    KAP_TRY(read_raised(json_object_get(tree, "raised"), own, ret, err));
+    KAP_TRY(read_raised(json_object_get(tree, "raised"), storage, ret, err));
     ret->cluster = kap_json_get_str(tree, "influxdb");
     ret->values = kap_json_get_str(tree, "values");
     const json_t *curve = json_object_get(tree, "curve");
     ret->curve = json_is_true(curve) || json_is_string(curve);
     ret->curve_group = json_is_string(curve) ? kap_json_get_str(tree, "curve") : (struct kap_str){ 0 };
     ret->refresh = json_is_true(json_object_get(tree, "refresh"));
-    ret->lists = json_is_true(json_object_get(tree, "list"));
+    ret->lists_notifications = json_is_true(json_object_get(tree, "list"));
     ret->has_silences = json_is_true(json_object_get(tree, "silences"));
     ret->handlers = json_object_get(tree, "handlers");
     return KAP_OK;
 }
 
-void kap_backtest_request_done(struct kap_backtest_request *own)
+void kap_backtest_request_done(struct kap_backtest_request *storage)
 {
-    kap_free(own->dbrps);
-    kap_free(own->raised);
+    kap_free(storage->dbrps);
+    kap_free(storage->raised);
 }

@@ -17,8 +17,8 @@ struct kap_backtest_request {
 };
 
 /* Sets what the tree says; the rest of *ret stays. */
-enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_request *own, struct kap_backtest *ret,
-                                  struct kap_error *err);
-void kap_backtest_request_done(struct kap_backtest_request *own);
+enum kap_status kap_backtest_read_request(const json_t *tree, struct kap_backtest_request *storage,
+                                          struct kap_backtest *ret, struct kap_error *err);
+void kap_backtest_request_done(struct kap_backtest_request *storage);
 
 #endif

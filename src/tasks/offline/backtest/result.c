@@ -33,18 +33,18 @@ static void put_count(json_t *to, const char *key, uint64_t n)
     json_object_set_new(to, key, json_integer((json_int_t)n));
 }
 
-static int64_t duration(const struct kap_rule_alert *a)
+static int64_t alert_duration(const struct kap_rule_alert *a)
 {
     return a->end_ns - a->begin_ns;
 }
 
 /* --- rules --- */
 
-static uint64_t count_long(const struct kap_backtest *b, const struct kap_rule_result *r, const bool *of_these)
+static uint64_t count_long(const struct kap_backtest *b, const struct kap_rule_result *r, const bool *selected)
 {
     uint64_t n = 0;
     for (size_t i = 0; i < r->nalerts; i++)
-        n += duration(&r->alerts[i]) >= b->long_ns && (!of_these || of_these[i]);
+        n += alert_duration(&r->alerts[i]) >= b->long_ns && (!selected || selected[i]);
     return n;
 }
 
@@ -80,8 +80,8 @@ static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, c
     json_object_set_new(alert, "level", json_string(kap_level_name(a->level)));
     put_text(alert, "message", a->message);
     put_time(alert, "begin", a->begin_ns);
-    put_duration(alert, "duration", duration(a));
-    if (a->open)
+    put_duration(alert, "duration", alert_duration(a));
+    if (a->is_open)
         json_object_set_new(alert, "open", json_true());
     put_count(alert, "notifications", a->notifications);
     return alert;
@@ -91,18 +91,18 @@ static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, c
 static void put_missing(json_t *to, const char *what, const struct kap_backtest *b, const struct kap_rule_result *r,
                         const bool *missing)
 {
-    KAP_AUTO_FREE char *many = kap_asprintf("long-%s", what);
-    KAP_AUTO_FREE char *longest = kap_asprintf("longest-%s", what);
+    KAP_AUTO_FREE char *long_key = kap_asprintf("long-%s", what);
+    KAP_AUTO_FREE char *longest_key = kap_asprintf("longest-%s", what);
     uint64_t n = 0;
-    int64_t most_ns = 0;
+    int64_t longest_ns = 0;
     for (size_t i = 0; i < r->nalerts; i++) {
         n += missing[i];
         if (missing[i])
-            most_ns = KAP_MAX(most_ns, duration(&r->alerts[i]));
+            longest_ns = KAP_MAX(longest_ns, alert_duration(&r->alerts[i]));
     }
     put_count(to, what, n);
-    put_count(to, many, count_long(b, r, missing));
-    put_duration(to, longest, most_ns);
+    put_count(to, long_key, count_long(b, r, missing));
+    put_duration(to, longest_key, longest_ns);
 }
 
 static void list_alerts(json_t *list, struct kap_str rule, const struct kap_rule_result *r, const bool *missing,
@@ -117,16 +117,16 @@ static void put_alerts(json_t *to, const struct kap_outcome *o, const struct kap
 {
     const struct kap_backtest_script *scripts = o->b->scripts;
     json_t *list = json_array();
-    KAP_AUTO_FREE bool *fresh = KAP_ARRAY(bool, r[0].nalerts + 1);
+    KAP_AUTO_FREE bool *is_new = KAP_ARRAY(bool, r[0].nalerts + 1);
     if (o->b->nscripts > 1) {
         KAP_AUTO_FREE bool *lost = KAP_ARRAY(bool, r[1].nalerts + 1);
         kap_compare_alerts(&r[1], &r[0], lost);
-        kap_compare_alerts(&r[0], &r[1], fresh);
+        kap_compare_alerts(&r[0], &r[1], is_new);
         put_missing(to, "lost", o->b, &r[1], lost);
-        put_missing(to, "new", o->b, &r[0], fresh);
+        put_missing(to, "new", o->b, &r[0], is_new);
         list_alerts(list, scripts[1].name, &r[1], lost, "lost", true);
     }
-    list_alerts(list, scripts[0].name, &r[0], fresh, "new", false);
+    list_alerts(list, scripts[0].name, &r[0], is_new, "new", false);
     json_object_set_new(to, "alerts", list);
 }
 
@@ -149,13 +149,13 @@ static void put_notifications(json_t *to, const struct kap_rule_result *r)
 
 /* --- what the server has raised --- */
 
-#define NEAR_NS (60 * KAP_S) /* windows without align() begin with the first point */
+#define TOLERANCE_NS (60 * KAP_S) /* windows without align() begin with the first point */
 
-static bool is_found(const struct kap_rule_result *r, const struct kap_backtest_raised *raised)
+static bool is_reproduced(const struct kap_rule_result *r, const struct kap_backtest_raised *raised)
 {
     for (size_t i = 0; i < r->nalerts; i++) {
         const struct kap_rule_alert *a = &r->alerts[i];
-        if (raised->time_ns >= a->begin_ns - NEAR_NS && raised->time_ns <= a->end_ns + NEAR_NS &&
+        if (raised->time_ns >= a->begin_ns - TOLERANCE_NS && raised->time_ns <= a->end_ns + TOLERANCE_NS &&
             kap_str_eq(a->id, raised->id))
             return true;
     }
@@ -163,36 +163,36 @@ static bool is_found(const struct kap_rule_result *r, const struct kap_backtest_
 }
 
 /* "found-again": [405, 407] */
-static void put_found(json_t *to, const struct kap_backtest *b, const struct kap_rule_result *r)
+static void put_found_again(json_t *to, const struct kap_backtest *b, const struct kap_rule_result *r)
 {
     json_int_t n = 0;
     if (b->nraised == 0)
         return;
     for (size_t i = 0; i < b->nraised; i++)
-        n += is_found(&r[b->raised_by], &b->raised[i]);
+        n += is_reproduced(&r[b->raised_by], &b->raised[i]);
     json_object_set_new(to, "found-again", json_pack("[I,I]", n, (json_int_t)b->nraised));
 }
 
 /* --- values --- */
 
-static json_t *value_json(const struct kap_outcome *o, size_t i, const struct kap_rule_result *present)
+static json_t *value_json(const struct kap_outcome *o, size_t i, const struct kap_rule_result *baseline)
 {
     struct kap_rule_result r;
     json_t *value = json_object();
-    kap_rule_result(o->rules[o->values->rule[i]], &r);
-    KAP_AUTO_FREE bool *lost = KAP_ARRAY(bool, present->nalerts + 1);
-    kap_compare_alerts(present, &r, lost);
-    kap_value_json(value, "value", &o->values->v[i]);
+    kap_rule_get_result(o->rules[o->values->rule_index[i]], &r);
+    KAP_AUTO_FREE bool *lost = KAP_ARRAY(bool, baseline->nalerts + 1);
+    kap_compare_alerts(baseline, &r, lost);
+    kap_values_put_json(value, "value", &o->values->v[i]);
     put_count(value, "notifications", r.notifications);
     put_count(value, "alerts", r.nalerts);
     put_count(value, "long", count_long(o->b, &r, NULL));
-    put_missing(value, "lost", o->b, present, lost);
-    if (i == o->values->own)
+    put_missing(value, "lost", o->b, baseline, lost);
+    if (i == o->values->current_index)
         json_object_set_new(value, "present", json_true());
     return value;
 }
 
-static void put_values(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *present)
+static void put_values(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *baseline)
 {
     json_t *list = json_array();
     if (o->values->n == 0) {
@@ -200,7 +200,7 @@ static void put_values(json_t *to, const struct kap_outcome *o, const struct kap
         return;
     }
     for (size_t i = 0; i < o->values->n; i++)
-        json_array_append_new(list, value_json(o, i, present));
+        json_array_append_new(list, value_json(o, i, baseline));
     put_text(to, "var", o->values->var);
     json_object_set_new(to, "values", list);
 }
@@ -228,14 +228,15 @@ static void put_left_out(json_t *to, const struct kap_feed *f, const struct kap_
     for (size_t i = 0; i < g->n; i++) {
         const char *why = why_left_out(g->nodes[i]);
         if (why)
-            kap_feed_note(f, g->nodes[i]->line, g->nodes[i]->type->name, "%s", why);
+            kap_feed_add_remark(f, g->nodes[i]->line, g->nodes[i]->type->name, "%s", why);
     }
     for (size_t i = 0; i < r->nhandlers; i++)
-        if (r->handlers[i].escalates)
-            kap_feed_note(f, 0, "oncall", "%.*s counts as one person with one contact; escalation was not applied",
-                          KAP_STR_ARG(r->handlers[i].name));
+        if (r->handlers[i].is_oncall)
+            kap_feed_add_remark(f, 0, "oncall",
+                                "%.*s counts as one person with one contact; escalation was not applied",
+                                KAP_STR_ARG(r->handlers[i].name));
     if (f->b->has_silences)
-        kap_feed_note(f, 0, "silences", "they and acknowledgements were not applied");
+        kap_feed_add_remark(f, 0, "silences", "they and acknowledgements were not applied");
     json_object_set(to, "left-out", f->left_out);
 }
 
@@ -246,8 +247,8 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     struct kap_rule_result r[2] = { 0 };
     json_t *result = json_object(), *rules = json_array();
     put_time(result, "from", b->from_ns == NO_TIME ? f->first_ns : b->from_ns);
-    if (b->from_ns != o->asked_from_ns)
-        put_time(result, "shortened-from", o->asked_from_ns);
+    if (b->from_ns != o->requested_from_ns)
+        put_time(result, "shortened-from", o->requested_from_ns);
     put_time(result, "to", b->to_ns == NO_TIME ? f->last_ns : b->to_ns);
     /* Data that begin within the first twentieth of the range cover it. */
     if (b->from_ns != NO_TIME && f->first_ns != NO_TIME &&
@@ -257,17 +258,17 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     if (f->bad_lines)
         put_count(result, "bad-lines", f->bad_lines);
     put_text(result, "source", kap_buf_str(&f->source));
-    KAP_AUTO_BUF struct kap_buf longer = { 0 };
-    kap_duration_format_influx(&longer, b->long_ns);
-    put_text(result, "long", kap_buf_str(&longer));
+    KAP_AUTO_BUF struct kap_buf long_text = { 0 };
+    kap_duration_format_influx(&long_text, b->long_ns);
+    put_text(result, "long", kap_buf_str(&long_text));
     for (size_t i = 0; i < b->nscripts; i++) {
-        kap_rule_result(o->rules[i], &r[i]);
+        kap_rule_get_result(o->rules[i], &r[i]);
         json_array_append_new(rules, rule_json(b, b->scripts[i].name, &r[i]));
     }
     json_object_set_new(result, "rules", rules);
-    put_found(result, b, r);
+    put_found_again(result, b, r);
     put_alerts(result, o, r);
-    if (b->lists)
+    if (b->lists_notifications)
         put_notifications(result, &r[0]);
     put_values(result, o, &r[b->nscripts - 1]);
     put_left_out(result, f, &r[0]);

@@ -10,7 +10,7 @@
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
 
-struct lane { /* of a handler that combines alerts */
+struct handler_queue { /* of a handler that combines alerts */
     struct kap_messages *messages;
     size_t handler; /* in kap_rule.handlers */
 };
@@ -26,33 +26,33 @@ struct kap_rule {
     struct kap_graph *graph;
     struct kap_services services;
     struct kap_rule_topics *topics;
-    struct kap_runner *rig;
+    struct kap_runner *runner;
     struct kap_rule_curve *curve;
     struct kap_arena *arena;
     struct kap_rule_alert *alerts;
     size_t nalerts, alerts_cap;
-    struct kap_map *open; /* ID: number of its alert, from 1 */
-    size_t ended;         /* the number of the alert that has ended last; 0: none */
+    struct kap_map *open_alerts; /* ID: number of its alert, from 1 */
+    size_t last_recovered;       /* the number of the alert that has ended last; 0: none */
     struct kap_rule_handler *handlers;
     size_t nhandlers, handlers_cap;
     struct kap_rule_notification *listed;
-    size_t listed_cap;     /* their number is in the result */
-    struct kap_map *lanes; /* by topic and ID of the handler */
+    size_t listed_cap;      /* their number is in the result */
+    struct kap_map *queues; /* by topic and ID of the handler */
     struct suspect *suspects;
     size_t nsuspects;
-    uint64_t errors_before; /* the range */
-    bool is_error_old;      /* result.error is from before the range */
+    uint64_t errors_before_range; /* the range */
+    bool is_error_old;            /* result.error is from before the range */
     struct kap_rule_result result;
-    int log;
+    int log_subscription;
 };
 
-static struct kap_rule *running; /* whose nodes log errors now */
+static struct kap_rule *running_rule; /* whose nodes log errors now */
 
 /* --- alerts --- */
 
-static struct kap_rule_alert *open_alert(const struct kap_rule *r, struct kap_str id)
+static struct kap_rule_alert *find_open_alert(const struct kap_rule *r, struct kap_str id)
 {
-    const uintptr_t number = (uintptr_t)kap_map_get(r->open, id);
+    const uintptr_t number = (uintptr_t)kap_map_get(r->open_alerts, id);
     return number ? &r->alerts[number - 1] : NULL;
 }
 
@@ -60,15 +60,15 @@ static struct kap_rule_alert *begin_alert(struct kap_rule *r, const struct kap_e
 {
     KAP_GROW(r->alerts, r->alerts_cap, r->nalerts + 1);
     struct kap_rule_alert *a = &r->alerts[r->nalerts++];
-    *a = (struct kap_rule_alert){ .id = kap_arena_str(r->arena, ev->id), .begin_ns = ev->time_ns, .open = true };
+    *a = (struct kap_rule_alert){ .id = kap_arena_str(r->arena, ev->id), .begin_ns = ev->time_ns, .is_open = true };
     a->group = kap_arena_str(r->arena, ev->group);
-    kap_map_put(r->open, a->id, (void *)(uintptr_t)r->nalerts);
+    kap_map_put(r->open_alerts, a->id, (void *)(uintptr_t)r->nalerts);
     return a;
 }
 
-static void note_alert(struct kap_rule *r, const struct kap_event *ev)
+static void update_alert(struct kap_rule *r, const struct kap_event *ev)
 {
-    struct kap_rule_alert *a = open_alert(r, ev->id);
+    struct kap_rule_alert *a = find_open_alert(r, ev->id);
     if (!a && ev->level == KAP_LEVEL_OK)
         return;
     if (!a)
@@ -80,12 +80,12 @@ static void note_alert(struct kap_rule *r, const struct kap_event *ev)
     }
     if (ev->level != KAP_LEVEL_OK)
         return;
-    a->open = false;
-    r->ended = (size_t)(a - r->alerts) + 1;
-    kap_map_del(r->open, ev->id);
+    a->is_open = false;
+    r->last_recovered = (size_t)(a - r->alerts) + 1;
+    kap_map_del(r->open_alerts, ev->id);
 }
 
-static size_t handler_of(struct kap_rule *r, const struct kap_rule_receiver *to)
+static size_t find_or_add_handler(struct kap_rule *r, const struct kap_rule_receiver *to)
 {
     size_t i = 0;
     while (i < r->nhandlers && !kap_str_eq(r->handlers[i].name, to->name))
@@ -93,7 +93,7 @@ static size_t handler_of(struct kap_rule *r, const struct kap_rule_receiver *to)
     if (i == r->nhandlers) {
         KAP_GROW(r->handlers, r->handlers_cap, i + 1);
         r->handlers[r->nhandlers++] = (struct kap_rule_handler){ .name = kap_arena_str(r->arena, to->name),
-                                                                 .escalates = to->escalates };
+                                                                 .is_oncall = to->is_oncall };
     }
     return i;
 }
@@ -104,30 +104,30 @@ static void count_messages(struct kap_rule *r, size_t handler, uint64_t n)
     r->result.notifications += n;
 }
 
-static struct lane *lane_of(struct kap_rule *r, const struct kap_rule_receiver *to, size_t handler)
+static struct handler_queue *find_or_add_queue(struct kap_rule *r, const struct kap_rule_receiver *to, size_t handler)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(to->topic), KAP_STR_ARG(to->id));
-    struct lane *l = kap_map_get(r->lanes, kap_str(key));
+    struct handler_queue *l = kap_map_get(r->queues, kap_str(key));
     if (!l) {
-        l = KAP_NEW(struct lane);
-        *l = (struct lane){ kap_messages_new(r->b->single_messages), handler };
-        kap_map_put(r->lanes, kap_str(key), l);
+        l = KAP_NEW(struct handler_queue);
+        *l = (struct handler_queue){ kap_messages_new(r->b->single_messages), handler };
+        kap_map_put(r->queues, kap_str(key), l);
     }
     return l;
 }
 
 static void send_messages(struct kap_rule *r, int64_t until_ns)
 {
-    void *lane;
-    for (size_t i = 0; kap_map_next(r->lanes, &i, NULL, &lane);) {
-        const struct lane *l = lane;
+    void *queue;
+    for (size_t i = 0; kap_map_next(r->queues, &i, NULL, &queue);) {
+        const struct handler_queue *l = queue;
         count_messages(r, l->handler, kap_messages_send(l->messages, until_ns));
     }
 }
 
 static void list_notification(struct kap_rule *r, const struct kap_event *ev, size_t handler)
 {
-    if (!r->b->lists || r->result.nlisted == KAP_BACKTEST_LISTED)
+    if (!r->b->lists_notifications || r->result.nlisted == KAP_BACKTEST_LISTED)
         return;
     KAP_GROW(r->listed, r->listed_cap, r->result.nlisted + 1);
     r->listed[r->result.nlisted++] = (struct kap_rule_notification){ .handler = r->handlers[handler].name,
@@ -142,37 +142,37 @@ static void list_notification(struct kap_rule *r, const struct kap_event *ev, si
 static void on_notification(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to)
 {
     struct kap_rule *r = ctx;
-    const size_t handler = handler_of(r, to);
+    const size_t handler = find_or_add_handler(r, to);
     if (!ev)
         return;
     list_notification(r, ev, handler);
-    struct kap_rule_alert *a = open_alert(r, ev->id);
-    if (!a && r->ended &&
-        kap_str_eq(r->alerts[r->ended - 1].id, ev->id)) /* its end reaches the named topic afterwards */
-        a = &r->alerts[r->ended - 1];
+    struct kap_rule_alert *a = find_open_alert(r, ev->id);
+    if (!a && r->last_recovered &&
+        kap_str_eq(r->alerts[r->last_recovered - 1].id, ev->id)) /* its end reaches the named topic afterwards */
+        a = &r->alerts[r->last_recovered - 1];
     if (a)
         a->notifications++;
-    if (!to->combines) {
+    if (!to->combines_alerts) {
         count_messages(r, handler, 1);
         return;
     }
-    const struct lane *l = lane_of(r, to, handler);
-    count_messages(r, handler, kap_messages_send(l->messages, kap_runner_now(r->rig)));
-    kap_messages_add(l->messages, ev->id, kap_runner_now(r->rig));
+    const struct handler_queue *l = find_or_add_queue(r, to, handler);
+    count_messages(r, handler, kap_messages_send(l->messages, kap_runner_now(r->runner)));
+    kap_messages_add(l->messages, ev->id, kap_runner_now(r->runner));
 }
 
 /* For a node with .topic() the same event comes again, for that topic. */
 static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct kap_rule *r = ctx;
-    const bool ends = ev->level == KAP_LEVEL_OK;
-    const bool is_own = !ev->origin && !kap_rule_topics_inhibit(r->topics, ev);
-    r->result.events += is_own;
-    if (is_own && !ends)
-        note_alert(r, ev);
-    kap_rule_topics_collect(r->topics, ev, kap_runner_now(r->rig));
-    if (!ev->origin && ends)
-        note_alert(r, ev);
+    const bool is_recovery = ev->level == KAP_LEVEL_OK;
+    const bool is_counted = !ev->origin && !kap_rule_topics_is_inhibited(r->topics, ev);
+    r->result.events += is_counted;
+    if (is_counted && !is_recovery)
+        update_alert(r, ev);
+    kap_rule_topics_collect(r->topics, ev, kap_runner_now(r->runner));
+    if (!ev->origin && is_recovery)
+        update_alert(r, ev);
 }
 
 /* At least one, so that alerts without a receiver are visible. */
@@ -196,7 +196,8 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
 /* --- the other ways out --- */
 
 /* httpPost goes on; sideload has read a file without values, in JSON as in YAML. */
-static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+static void simulate_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret,
+                          struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ .status = 200,
                                     .body = strcmp(req->method, "GET") == 0 ? KAP_STR("{}") : KAP_STR("") };
@@ -207,7 +208,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
 {
     struct kap_rule *r = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (level != KAP_LOG_ERROR || running != r || (r->result.error.n && !r->is_error_old))
+    if (level != KAP_LOG_ERROR || running_rule != r || (r->result.error.n && !r->is_error_old))
         return;
     kap_runner_error_text(msg, kvs, &text);
     r->is_error_old = false;
@@ -216,7 +217,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
 
 /* --- nodes that always fail --- */
 
-static int64_t received(const struct kap_node *n)
+static int64_t count_received(const struct kap_node *n)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < n->gn->nparents; i++) {
@@ -227,25 +228,25 @@ static int64_t received(const struct kap_node *n)
     return sum;
 }
 
-static void suspect_all(struct kap_rule *r)
+static void reset_suspects(struct kap_rule *r)
 {
-    const struct kap_instance *s = kap_runner_instance(r->rig);
+    const struct kap_instance *s = kap_runner_instance(r->runner);
     r->suspects = kap_realloc(r->suspects, (s->n + 1) * sizeof *r->suspects);
     r->nsuspects = 0;
     for (size_t i = 0; i < s->n; i++) {
         const struct kap_node *n = &s->nodes[i];
         if (n->gn->nparents)
-            r->suspects[r->nsuspects++] = (struct suspect){ n, received(n), kap_counter_get(&n->errors), false };
+            r->suspects[r->nsuspects++] = (struct suspect){ n, count_received(n), kap_counter_get(&n->errors), false };
     }
 }
 
 /* After each input. The number of errors alone says nothing, as one message may cause several. */
-static void review_suspects(struct kap_rule *r)
+static void update_suspects(struct kap_rule *r)
 {
     size_t left = 0;
     for (size_t i = 0; i < r->nsuspects; i++) {
         const struct suspect was = r->suspects[i];
-        struct suspect now = { was.node, received(was.node), kap_counter_get(&was.node->errors), was.has_failed };
+        struct suspect now = { was.node, count_received(was.node), kap_counter_get(&was.node->errors), was.has_failed };
         now.has_failed |= now.received > was.received;
         if (now.received == was.received || now.errors > was.errors)
             r->suspects[left++] = now;
@@ -261,12 +262,12 @@ static void set_services(struct kap_rule *r)
     r->services.ctx = r;
     r->services.hostname = r->b->hostname.n ? r->b->hostname : KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
-    r->services.hurries = true;
+    r->services.is_fast_forward = true;
     r->services.alert_collect = on_alert;
     r->services.alert_globals = alert_globals;
     r->services.alert_open = alert_open;
     r->services.alert_close = alert_close;
-    r->services.http = http;
+    r->services.http = simulate_http;
 }
 
 enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_muted_registry *q, struct kap_graph *graph,
@@ -274,24 +275,24 @@ enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_mute
 {
     struct kap_rule *r = KAP_NEW(struct kap_rule);
     r->b = b;
-    r->lanes = kap_map_new();
+    r->queues = kap_map_new();
     r->graph = kap_graph_ref(graph);
     r->arena = kap_arena_new();
-    r->open = kap_map_new();
-    r->log = kap_log_subscribe(on_log, r);
+    r->open_alerts = kap_map_new();
+    r->log_subscription = kap_log_subscribe(on_log, r);
     set_services(r);
     const struct kap_runner_options options = { .task = task, .services = &r->services, .now_ns = start_ns };
     enum kap_status st = kap_rule_topics_new(b, q->list, on_notification, r, &r->topics, err);
-    running = r;
+    running_rule = r;
     if (st == KAP_OK)
-        st = kap_runner_new(graph, &options, &r->rig, err);
-    running = NULL;
+        st = kap_runner_new(graph, &options, &r->runner, err);
+    running_rule = NULL;
     if (st != KAP_OK) {
         kap_rule_free(r);
         return st;
     }
     kap_rule_topics_list(r->topics);
-    suspect_all(r);
+    reset_suspects(r);
     *ret = r;
     return KAP_OK;
 }
@@ -300,19 +301,19 @@ void kap_rule_free(struct kap_rule *r)
 {
     if (!r)
         return;
-    kap_runner_free(r->rig);
+    kap_runner_free(r->runner);
     kap_rule_curve_free(r->curve);
     kap_rule_topics_free(r->topics);
-    kap_log_unsubscribe(r->log);
+    kap_log_unsubscribe(r->log_subscription);
     kap_graph_unref(r->graph);
-    void *lane;
-    for (size_t i = 0; kap_map_next(r->lanes, &i, NULL, &lane);) {
-        kap_messages_free(((struct lane *)lane)->messages);
-        kap_free(lane);
+    void *queue;
+    for (size_t i = 0; kap_map_next(r->queues, &i, NULL, &queue);) {
+        kap_messages_free(((struct handler_queue *)queue)->messages);
+        kap_free(queue);
     }
-    kap_map_free(r->lanes);
+    kap_map_free(r->queues);
     kap_free(r->suspects);
-    kap_map_free(r->open);
+    kap_map_free(r->open_alerts);
     kap_free(r->alerts);
     kap_free(r->handlers);
     kap_free(r->listed);
@@ -324,49 +325,51 @@ void kap_rule_free(struct kap_rule *r)
 
 void kap_rule_record_curve(struct kap_rule *r)
 {
-    r->curve = kap_rule_curve_new(r->b, r->graph, r->rig);
+    r->curve = kap_rule_curve_new(r->b, r->graph, r->runner);
 }
 
-static void come_to(struct kap_rule *r, int64_t ns)
+static void begin_step(struct kap_rule *r, int64_t ns)
 {
-    running = r;
-    kap_runner_come_to(r->rig, ns);
+    running_rule = r;
+    kap_runner_advance_if_later(r->runner, ns);
     kap_rule_topics_tick(r->topics, ns);
 }
 
-static enum kap_status check(struct kap_rule *r, struct kap_error *err)
+static enum kap_status end_step(struct kap_rule *r, struct kap_error *err)
 {
-    review_suspects(r);
-    running = NULL;
-    return kap_runner_check(r->rig, err);
+    update_suspects(r);
+    running_rule = NULL;
+    return kap_runner_check(r->runner, err);
 }
 
-enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
+enum kap_status kap_rule_feed_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns,
+                                    struct kap_error *err)
 {
-    come_to(r, clock_ns);
-    kap_runner_point(r->rig, NULL, p);
-    return check(r, err);
+    begin_step(r, clock_ns);
+    kap_runner_point(r->runner, NULL, p);
+    return end_step(r, err);
 }
 
-enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err)
+enum kap_status kap_rule_feed_block(struct kap_rule *r, const char *node, const struct kap_block *b,
+                                    struct kap_error *err)
 {
-    come_to(r, b->time_ns);
-    kap_runner_block(r->rig, node, b);
-    return check(r, err);
+    begin_step(r, b->time_ns);
+    kap_runner_block(r->runner, node, b);
+    return end_step(r, err);
 }
 
-enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, int64_t batch_ns,
-                                  struct kap_error *err)
+enum kap_status kap_rule_end_response(struct kap_rule *r, const char *node, int64_t time_ns, int64_t batch_ns,
+                                      struct kap_error *err)
 {
-    come_to(r, time_ns);
-    kap_runner_answered(r->rig, node, batch_ns);
-    kap_runner_progress(r->rig, node, time_ns + 1);
-    return check(r, err);
+    begin_step(r, time_ns);
+    kap_runner_end_response(r->runner, node, batch_ns);
+    kap_runner_progress(r->runner, node, time_ns + 1);
+    return end_step(r, err);
 }
 
 static uint64_t count_errors(const struct kap_rule *r)
 {
-    const struct kap_instance *s = kap_runner_instance(r->rig);
+    const struct kap_instance *s = kap_runner_instance(r->runner);
     uint64_t n = 0;
     for (size_t i = 0; i < s->n; i++)
         n += (uint64_t)kap_counter_get(&s->nodes[i].errors);
@@ -377,51 +380,51 @@ static void drop_ended_alerts(struct kap_rule *r)
 {
     size_t n = 0;
     for (size_t i = 0; i < r->nalerts; i++) {
-        if (!r->alerts[i].open)
+        if (!r->alerts[i].is_open)
             continue;
         r->alerts[n] = r->alerts[i];
         r->alerts[n].notifications = 0;
-        kap_map_put(r->open, r->alerts[n].id, (void *)(uintptr_t)(n + 1));
+        kap_map_put(r->open_alerts, r->alerts[n].id, (void *)(uintptr_t)(n + 1));
         n++;
     }
     r->nalerts = n;
-    r->ended = 0;
+    r->last_recovered = 0;
 }
 
 enum kap_status kap_rule_count_from(struct kap_rule *r, int64_t time_ns, struct kap_error *err)
 {
-    come_to(r, KAP_MAX(time_ns - 1, kap_runner_now(r->rig)));
-    KAP_TRY(check(r, err));
+    begin_step(r, KAP_MAX(time_ns - 1, kap_runner_now(r->runner)));
+    KAP_TRY(end_step(r, err));
     send_messages(r, time_ns);
     drop_ended_alerts(r);
     for (size_t i = 0; i < r->nhandlers; i++)
         r->handlers[i].notifications = 0;
     r->result = (struct kap_rule_result){ .error = r->result.error };
-    r->errors_before = count_errors(r);
+    r->errors_before_range = count_errors(r);
     r->is_error_old = true;
-    suspect_all(r);
+    reset_suspects(r);
     return KAP_OK;
 }
 
 enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err)
 {
-    come_to(r, end_ns);
-    kap_runner_finish(r->rig);
-    KAP_TRY(check(r, err));
+    begin_step(r, end_ns);
+    kap_runner_finish(r->runner);
+    KAP_TRY(end_step(r, err));
     send_messages(r, INT64_MAX);
     for (size_t i = 0; i < r->nalerts; i++)
-        if (r->alerts[i].open)
+        if (r->alerts[i].is_open)
             r->alerts[i].end_ns = KAP_MAX(r->alerts[i].begin_ns, end_ns);
-    r->result.errors = count_errors(r) - r->errors_before;
+    r->result.errors = count_errors(r) - r->errors_before_range;
     if (r->is_error_old && r->result.errors == 0)
         r->result.error = KAP_STR("");
-    for (size_t i = 0; i < r->nsuspects && !r->result.failed; i++)
+    for (size_t i = 0; i < r->nsuspects && !r->result.failing_node; i++)
         if (r->suspects[i].has_failed)
-            r->result.failed = r->suspects[i].node->gn;
+            r->result.failing_node = r->suspects[i].node->gn;
     return KAP_OK;
 }
 
-void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret)
+void kap_rule_get_result(const struct kap_rule *r, struct kap_rule_result *ret)
 {
     *ret = r->result;
     ret->alerts = r->alerts;

@@ -8,7 +8,7 @@
 /* --- vars --- */
 
 /* What was given, with one more in its place by name. */
-static struct kap_tick_vars with_changed(const struct kap_tick_vars *given, const struct kap_tick_var *changed)
+static struct kap_tick_vars override_var(const struct kap_tick_vars *given, const struct kap_tick_var *changed)
 {
     struct kap_tick_vars all = { .arena = kap_arena_new() };
     all.v = KAP_ARRAY(struct kap_tick_var, given->n + 1);
@@ -28,7 +28,7 @@ static struct kap_tick_vars with_changed(const struct kap_tick_vars *given, cons
 }
 
 /* Their values are those of the script until others are given. */
-static void set_values(struct kap_tick_vars *declared, const struct kap_tick_vars *given)
+static void apply_given_values(struct kap_tick_vars *declared, const struct kap_tick_vars *given)
 {
     for (size_t i = 0; i < declared->n; i++) {
         const struct kap_tick_var *v = kap_tick_vars_find(given, declared->v[i].name);
@@ -52,7 +52,7 @@ static enum kap_status check_node(const struct kap_graph_node *n, struct kap_err
     if (strstr(kind, "_autoscale"))
         return kap_fail(err, KAP_EINVAL, "line %d: a backtest cannot run %s, whose next value depends on what it did",
                         n->line, n->type->name);
-    if (n->type->any_options || strcmp(kind, "udf") == 0 || n->type->uses_host)
+    if (n->type->accepts_any_option || strcmp(kind, "udf") == 0 || n->type->uses_host)
         return kap_fail(err, KAP_EINVAL, "line %d: a backtest does not run user defined functions", n->line);
     return KAP_OK;
 }
@@ -88,8 +88,9 @@ static void set_dbrps(const struct kap_backtest *b, struct kap_tick_script *scri
 
 /* --- the whole --- */
 
-static enum kap_status evaluate(const struct kap_muted_registry *q, struct kap_tick_script *script,
-                                const struct kap_tick_vars *vars, struct kap_script_graph *ret, struct kap_error *err)
+static enum kap_status evaluate_script(const struct kap_muted_registry *q, struct kap_tick_script *script,
+                                       const struct kap_tick_vars *vars, struct kap_script_graph *ret,
+                                       struct kap_error *err)
 {
     struct kap_tick_hint hint = { 0 };
     const struct kap_tick_options options = { .registry = &q->registry, .type = KAP_TASK_INVALID, .vars = vars };
@@ -110,12 +111,12 @@ enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct
     struct kap_tick_script *script;
     *ret = (struct kap_script_graph){ 0 };
     KAP_TRY(kap_tick_vars_from_json(s->vars, &given, err));
-    struct kap_tick_vars vars = with_changed(&given, changed);
+    struct kap_tick_vars vars = override_var(&given, changed);
     enum kap_status st = kap_tick_parse(s->text, &script, err);
     if (st == KAP_OK) {
-        st = evaluate(q, script, &vars, ret, err);
+        st = evaluate_script(q, script, &vars, ret, err);
         if (st == KAP_OK) {
-            set_values(&ret->declared, &vars);
+            apply_given_values(&ret->declared, &vars);
             set_dbrps(b, script, ret->graph);
             st = check_graph(b, ret->graph, err);
         }

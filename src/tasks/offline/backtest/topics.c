@@ -11,17 +11,17 @@
 struct kap_rule_topics {
     struct kap_topics *topics;
     struct kap_decision decision;
-    struct kap_map *reached; /* the names of topics that get events of the rule */
+    struct kap_map *reachable; /* the names of topics that get events of the rule */
     const struct kap_backtest *b;
     kap_rule_topics_fn fn;
     void *ctx;
     struct kap_clock clock; /* of the data, for the hours of handlers */
-    int64_t now_ns, next_ns;
-    int64_t review_ns; /* when rows are due */
-    unsigned depth;    /* events that publish others */
+    int64_t now_ns, next_tick_ns;
+    int64_t reconcile_ns; /* when rows are due */
+    unsigned depth;       /* events that publish others */
 };
 
-static int64_t time_of_data(void *ctx)
+static int64_t get_data_time(void *ctx)
 {
     return ((const struct kap_rule_topics *)ctx)->now_ns;
 }
@@ -34,7 +34,7 @@ static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
     kap_event_unref(derived);
 }
 
-static void env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
+static void get_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     struct kap_rule_topics *t = ctx;
     if (t->b->env)
@@ -55,22 +55,24 @@ static enum kap_status put_handlers(struct kap_rule_topics *t, struct kap_error 
     return KAP_OK;
 }
 
-static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note);
+static void on_notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note);
 
 enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct kap_handler_type *const *types,
                                     kap_rule_topics_fn fn, void *ctx, struct kap_rule_topics **ret,
                                     struct kap_error *err)
 {
     struct kap_rule_topics *t = KAP_NEW(struct kap_rule_topics);
-    t->clock = (struct kap_clock){ time_of_data, time_of_data, t };
-    const struct kap_topics_options options = {
-        .types = types, .env = env, .env_ctx = t, .clock = &t->clock, .driver = { .ctx = t, .notify = notify }
-    };
-    t->reached = kap_map_new();
+    t->clock = (struct kap_clock){ get_data_time, get_data_time, t };
+    const struct kap_topics_options options = { .types = types,
+                                                .env = get_handler_env,
+                                                .env_ctx = t,
+                                                .clock = &t->clock,
+                                                .driver = { .ctx = t, .notify = on_notify } };
+    t->reachable = kap_map_new();
     t->b = b;
     t->fn = fn;
     t->ctx = ctx;
-    t->next_ns = INT64_MAX;
+    t->next_tick_ns = INT64_MAX;
     t->topics = kap_topics_new(&options);
     const enum kap_status st = put_handlers(t, err);
     if (st == KAP_OK)
@@ -86,12 +88,12 @@ void kap_rule_topics_free(struct kap_rule_topics *t)
         return;
     kap_topics_free(t->topics);
     kap_decision_done(&t->decision);
-    kap_map_free(t->reached);
+    kap_map_free(t->reachable);
     kap_free(t);
 }
 
 /* The option that says where a handler sends to: "#ops". Addresses are no names, and may hold secrets. */
-static struct kap_str target_of(const struct kap_handler *h)
+static struct kap_str get_target(const struct kap_handler *h)
 {
     static const char *const names[] = { "channel", "to", "room", "chatId", "routingKey", "topic" };
     for (const struct kap_prop *p = h->type->props; p && p->kind != KAP_PROP_END; p++) {
@@ -110,20 +112,21 @@ static struct kap_str target_of(const struct kap_handler *h)
 }
 
 /* As in the dispatcher. The type of the handler is a copy without its functions. */
-static bool combines(const struct kap_rule_topics *t, const struct kap_handler *h)
+static bool combines_bursts(const struct kap_rule_topics *t, const struct kap_handler *h)
 {
     for (const struct kap_handler_type *const *type = t->b->registry->handlers; *type; type++)
         if (strcmp((*type)->kind, h->type->kind) == 0 && (*type)->send_many)
             return false;
-    return t->b->single_messages && h->rules.deliver == KAP_DELIVER_NEWEST && !h->varies && !kap_handler_has_groups(h);
+    return t->b->single_messages && h->rules.deliver == KAP_DELIVER_NEWEST && !h->has_option_templates &&
+           !kap_handler_has_groups(h);
 }
 
-static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str topic, struct kap_str id)
+static void call_owner(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    struct kap_handler *h = kap_topics_handler(t->topics, topic, id);
+    struct kap_handler *h = kap_topics_find_handler(t->topics, topic, id);
     if (h && h->graph) { /* of the script */
-        const struct kap_str target = target_of(h);
+        const struct kap_str target = get_target(h);
         kap_buf_addf(&name, "%s%s%.*s", h->type->kind, target.n ? " " : "", KAP_STR_ARG(target));
     } else {
         kap_buf_addf(&name, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id));
@@ -131,69 +134,69 @@ static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct k
     const struct kap_rule_receiver to = { .name = kap_buf_str(&name),
                                           .topic = topic,
                                           .id = id,
-                                          .combines = h && combines(t, h),
-                                          .escalates = h && strcmp(h->type->kind, "oncall") == 0 };
-    if (ev || (h && (!h->type->internal || to.escalates)))
+                                          .combines_alerts = h && combines_bursts(t, h),
+                                          .is_oncall = h && strcmp(h->type->kind, "oncall") == 0 };
+    if (ev || (h && (!h->type->internal || to.is_oncall)))
         t->fn(t->ctx, ev, &to);
     kap_handler_unref(h);
 }
 
-static void note_result(void *topics, const struct kap_notification_result *r)
+static void apply_result(void *topics, const struct kap_notification_result *r)
 {
-    (void)kap_topics_result(topics, r);
+    (void)kap_topics_record_result(topics, r);
 }
 
 /* The endpoint accepts it. */
-static void report(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
+static void simulate_delivery(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
 {
-    call(t, ev, ev->topic, id);
-    kap_event_spread_result(ev, id, KAP_RESULT_SENT, t->now_ns, note_result, t->topics);
+    call_owner(t, ev, ev->topic, id);
+    kap_event_spread_result(ev, id, KAP_RESULT_SENT, t->now_ns, apply_result, t->topics);
 }
 
-static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
+static void on_notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
     if (handler.n)
-        report(ctx, ev, handler);
+        simulate_delivery(ctx, ev, handler);
 }
 
 /* --- the handlers that can be reached --- */
 
-static void reach_topic(struct kap_rule_topics *t, const json_t *name)
+static void mark_reachable(struct kap_rule_topics *t, const json_t *name)
 {
     if (json_is_string(name))
-        kap_map_put(t->reached, kap_str(json_string_value(name)), t);
+        kap_map_put(t->reachable, kap_str(json_string_value(name)), t);
 }
 
 /* `publish` has the option "topics", `aggregate` the option "topic". */
-static void follow(struct kap_rule_topics *t, const json_t *spec)
+static void follow_forwarding(struct kap_rule_topics *t, const json_t *spec)
 {
     const char *topic = json_string_value(json_object_get(spec, "topic")), *key;
     const char *kind = json_string_value(json_object_get(spec, "kind"));
     json_t *value;
-    if (!topic || !kind || !kap_map_get(t->reached, kap_str(topic)) ||
+    if (!topic || !kind || !kap_map_get(t->reachable, kap_str(topic)) ||
         (strcmp(kind, "publish") != 0 && strcmp(kind, "aggregate") != 0))
         return;
     json_object_foreach(json_object_get(spec, "options"), key, value)
     {
         if (strncasecmp(key, "topic", strlen("topic")) != 0)
             continue;
-        reach_topic(t, value);
+        mark_reachable(t, value);
         for (size_t i = 0; i < json_array_size(value); i++)
-            reach_topic(t, json_array_get(value, i));
+            mark_reachable(t, json_array_get(value, i));
     }
 }
 
-struct listing {
-    const struct kap_map *reached;
+struct handler_list {
+    const struct kap_map *reachable;
     struct kap_arena *arena;
     struct kap_str (*v)[2];
     size_t n, cap;
 };
 
-static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+static void collect_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
-    struct listing *l = ctx;
-    if (!kap_map_get(l->reached, topic))
+    struct handler_list *l = ctx;
+    if (!kap_map_get(l->reachable, topic))
         return;
     KAP_GROW(l->v, l->cap, l->n + 1);
     l->v[l->n][0] = kap_arena_str(l->arena, topic);
@@ -203,15 +206,15 @@ static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, con
 void kap_rule_topics_list(struct kap_rule_topics *t)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct listing l = { .reached = t->reached, .arena = arena };
-    for (size_t known = 0; known < kap_map_len(t->reached);) {
-        known = kap_map_len(t->reached);
+    struct handler_list l = { .reachable = t->reachable, .arena = arena };
+    for (size_t nreachable = 0; nreachable < kap_map_len(t->reachable);) {
+        nreachable = kap_map_len(t->reachable);
         for (size_t i = 0; i < json_array_size(t->b->handlers); i++)
-            follow(t, json_array_get(t->b->handlers, i));
+            follow_forwarding(t, json_array_get(t->b->handlers, i));
     }
-    kap_topics_each_handler(t->topics, note_handler, &l);
+    kap_topics_each_handler(t->topics, collect_handler, &l);
     for (size_t i = 0; i < l.n; i++)
-        call(t, NULL, l.v[i][0], l.v[i][1]);
+        call_owner(t, NULL, l.v[i][0], l.v[i][1]);
     kap_free(l.v);
 }
 
@@ -219,37 +222,37 @@ void kap_rule_topics_list(struct kap_rule_topics *t)
 
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns)
 {
-    struct kap_decision own = { 0 }, *m = t->depth ? &own : &t->decision;
+    struct kap_decision nested = { 0 }, *decision = t->depth ? &nested : &t->decision;
     t->now_ns = now_ns;
     t->depth++;
-    kap_topics_apply(t->topics, ev, now_ns, m);
+    kap_topics_apply(t->topics, ev, now_ns, decision);
     t->depth--;
-    for (size_t i = 0; i < m->n; i++)
-        report(t, ev, m->ids[i]);
+    for (size_t i = 0; i < decision->n; i++)
+        simulate_delivery(t, ev, decision->ids[i]);
     if (json_array_size(t->b->handlers)) /* only topics have handlers that wait */
-        t->next_ns = kap_topics_next(t->topics);
-    t->review_ns = now_ns;
-    kap_decision_done(&own);
+        t->next_tick_ns = kap_topics_get_next_tick(t->topics);
+    t->reconcile_ns = now_ns;
+    kap_decision_done(&nested);
 }
 
-bool kap_rule_topics_inhibit(struct kap_rule_topics *t, const struct kap_event *ev)
+bool kap_rule_topics_is_inhibited(struct kap_rule_topics *t, const struct kap_event *ev)
 {
     return kap_topics_is_inhibited(t->topics, ev);
 }
 
 size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph_node *node, bool *changes_only)
 {
-    return kap_topics_globals(t->topics, node, changes_only);
+    return kap_topics_count_globals(t->topics, node, changes_only);
 }
 
 enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str topic, const struct kap_graph_node *node,
                                      struct kap_error *err)
 {
     KAP_TRY(kap_topics_open(t->topics, topic, node, err));
-    const struct kap_str named = kap_rule_topic_of(node);
-    kap_map_put(t->reached, topic, t);
+    const struct kap_str named = kap_rule_get_topic(node);
+    kap_map_put(t->reachable, topic, t);
     if (named.n)
-        kap_map_put(t->reached, named, t);
+        kap_map_put(t->reachable, named, t);
     return KAP_OK;
 }
 
@@ -261,13 +264,13 @@ void kap_rule_topics_close(struct kap_rule_topics *t, struct kap_str topic)
 void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns)
 {
     t->now_ns = now_ns;
-    if (now_ns >= t->next_ns)
-        t->next_ns = kap_topics_tick(t->topics, now_ns);
-    while (now_ns >= t->review_ns) {
-        t->review_ns = INT64_MAX;
+    if (now_ns >= t->next_tick_ns)
+        t->next_tick_ns = kap_topics_tick(t->topics, now_ns);
+    while (now_ns >= t->reconcile_ns) {
+        t->reconcile_ns = INT64_MAX;
         t->depth++; /* reviews may publish events */
         const int64_t wait_ns = kap_topics_run(t->topics, true);
         t->depth--;
-        t->review_ns = KAP_MIN(t->review_ns, wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns);
+        t->reconcile_ns = KAP_MIN(t->reconcile_ns, wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns);
     }
 }

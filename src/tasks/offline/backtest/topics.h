@@ -12,8 +12,8 @@ struct kap_rule_topics;
 struct kap_rule_receiver { /* borrowed for the call */
     struct kap_str name;   /* "slack #ops", or "TOPIC/ID" of a topic's handler */
     struct kap_str topic, id;
-    bool combines; /* alerts that come together may be one message */
-    bool escalates;
+    bool combines_alerts; /* alerts that come together may be one message */
+    bool is_oncall;
 };
 /* Called for each event and each handler that would get it. */
 typedef void (*kap_rule_topics_fn)(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to);
@@ -24,7 +24,7 @@ enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct k
 void kap_rule_topics_free(struct kap_rule_topics *t); /* NULL is fine */
 
 /* What the services of a rule's alert nodes call. */
-bool kap_rule_topics_inhibit(struct kap_rule_topics *t, const struct kap_event *ev);
+bool kap_rule_topics_is_inhibited(struct kap_rule_topics *t, const struct kap_event *ev);
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns);
 size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph_node *node, bool *changes_only);
 enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str topic, const struct kap_graph_node *node,

@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define AROUND 2 /* values on each side */
+#define VALUES_PER_SIDE 2 /* values on each side */
 #define VALUES_MAX 20
 
 static bool is_number(const struct kap_tick_var *v)
@@ -17,7 +17,7 @@ static bool is_number(const struct kap_tick_var *v)
     return v->has_value && (v->type == KAP_VAR_INT || v->type == KAP_VAR_FLOAT || v->type == KAP_VAR_DURATION);
 }
 
-static bool same(const struct kap_tick_var *a, const struct kap_tick_var *b)
+static bool is_same_value(const struct kap_tick_var *a, const struct kap_tick_var *b)
 {
     return a->type == KAP_VAR_FLOAT ? a->f == b->f : a->i == b->i;
 }
@@ -38,7 +38,8 @@ static enum kap_status read_value(struct kap_str text, struct kap_tick_var *v, s
                          v->type == KAP_VAR_INT ? "integer" : "number");
 }
 
-static enum kap_status unknown_var(struct kap_str name, const struct kap_tick_vars *declared, struct kap_error *err)
+static enum kap_status fail_unknown_var(struct kap_str name, const struct kap_tick_vars *declared,
+                                        struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf names = { 0 };
     for (size_t i = 0; i < declared->n; i++)
@@ -49,8 +50,8 @@ static enum kap_status unknown_var(struct kap_str name, const struct kap_tick_va
                    : kap_fail(err, KAP_EINVAL, "the script has no var with a number or a duration");
 }
 
-static enum kap_status read_given(struct kap_str text, const struct kap_tick_vars *declared, struct kap_arena *arena,
-                                  struct kap_values *ret, struct kap_error *err)
+static enum kap_status parse_given_values(struct kap_str text, const struct kap_tick_vars *declared,
+                                          struct kap_arena *arena, struct kap_values *ret, struct kap_error *err)
 {
     const char *equals = memchr(text.p, '=', text.n);
     if (!equals)
@@ -58,7 +59,7 @@ static enum kap_status read_given(struct kap_str text, const struct kap_tick_var
     const struct kap_str name = kap_str_trim(kap_strn(text.p, (size_t)(equals - text.p)));
     const struct kap_tick_var *var = kap_tick_vars_find(declared, name);
     if (!var || !is_number(var))
-        return unknown_var(name, declared, err);
+        return fail_unknown_var(name, declared, err);
     struct kap_str rest = kap_strn(equals + 1, text.n - (size_t)(equals - text.p) - 1);
     ret->var = kap_arena_str(arena, name);
     ret->v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, VALUES_MAX);
@@ -93,7 +94,7 @@ static const char *find_word(struct kap_str text, struct kap_str word)
 }
 
 /* The text of the first condition of an alert that names the var; NULL: there is none. */
-static const char *condition_with(struct kap_str script, struct kap_str name)
+static const char *find_condition(struct kap_str script, struct kap_str name)
 {
     static const char *const levels[] = { ".info(", ".warn(", ".crit(" };
     const char *found = NULL;
@@ -111,45 +112,46 @@ static const char *condition_with(struct kap_str script, struct kap_str name)
     return found;
 }
 
-static const struct kap_tick_var *first_limit(const struct kap_backtest *b, const struct kap_tick_vars *declared)
+static const struct kap_tick_var *find_first_threshold(const struct kap_backtest *b,
+                                                       const struct kap_tick_vars *declared)
 {
     const struct kap_tick_var *first = NULL;
-    const char *place = NULL;
+    const char *earliest = NULL;
     for (size_t i = 0; i < declared->n; i++) {
         const struct kap_tick_var *v = &declared->v[i];
-        const char *at = is_number(v) && v->type != KAP_VAR_DURATION ? condition_with(b->scripts[0].text, v->name)
+        const char *at = is_number(v) && v->type != KAP_VAR_DURATION ? find_condition(b->scripts[0].text, v->name)
                                                                      : NULL;
-        if (at && (!place || at < place)) {
+        if (at && (!earliest || at < earliest)) {
             first = v;
-            place = at;
+            earliest = at;
         }
     }
     return first;
 }
 
 /* A fortieth of the value, as 1, 2 or 5 and zeros: 2 for 80, 0.01 for 0.5. */
-static double step_for(double value)
+static double choose_step(double value)
 {
     const double wanted = fabs(value) / 40 * 1.0001, tens = pow(10, floor(log10(wanted)));
     return wanted >= 5 * tens ? 5 * tens : wanted >= 2 * tens ? 2 * tens : tens;
 }
 
-static void find_around(const struct kap_tick_var *limit, struct kap_arena *arena, struct kap_values *ret)
+static void make_values_around(const struct kap_tick_var *threshold, struct kap_arena *arena, struct kap_values *ret)
 {
-    const bool is_int = limit->type == KAP_VAR_INT;
-    const double value = is_int ? (double)limit->i : limit->f;
+    const bool is_int = threshold->type == KAP_VAR_INT;
+    const double value = is_int ? (double)threshold->i : threshold->f;
     if (value == 0 || !isfinite(value))
         return;
-    const double step = is_int ? KAP_MAX(step_for(value), 1) : step_for(value);
-    ret->var = kap_arena_str(arena, limit->name);
-    ret->v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, 2 * AROUND + 1);
-    for (int i = -AROUND; i <= AROUND; i++) {
+    const double step = is_int ? KAP_MAX(choose_step(value), 1) : choose_step(value);
+    ret->var = kap_arena_str(arena, threshold->name);
+    ret->v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, 2 * VALUES_PER_SIDE + 1);
+    for (int i = -VALUES_PER_SIDE; i <= VALUES_PER_SIDE; i++) {
         char text[40];
         struct kap_tick_var *v = &ret->v[ret->n++];
-        *v = (struct kap_tick_var){ .type = limit->type, .has_value = true };
+        *v = (struct kap_tick_var){ .type = threshold->type, .has_value = true };
         (void)snprintf(text, sizeof text, "%.12g", value + i * step); /* 0.3, not 0.30000000000000004 */
         if (is_int)
-            v->i = limit->i + (int64_t)(i * step);
+            v->i = threshold->i + (int64_t)(i * step);
         else if (i == 0 || !kap_number_parse(text, strlen(text), &v->f))
             v->f = value;
     }
@@ -158,20 +160,20 @@ static void find_around(const struct kap_tick_var *limit, struct kap_arena *aren
 enum kap_status kap_values_find(const struct kap_backtest *b, const struct kap_tick_vars *declared,
                                 struct kap_arena *arena, struct kap_values *ret, struct kap_error *err)
 {
-    *ret = (struct kap_values){ .own = SIZE_MAX };
-    const struct kap_tick_var *limit = b->values.n ? NULL : first_limit(b, declared);
+    *ret = (struct kap_values){ .current_index = SIZE_MAX };
+    const struct kap_tick_var *threshold = b->values.n ? NULL : find_first_threshold(b, declared);
     if (b->values.n && !kap_str_is(b->values, "none"))
-        KAP_TRY(read_given(b->values, declared, arena, ret, err));
-    else if (limit)
-        find_around(limit, arena, ret);
-    const struct kap_tick_var *own = ret->n ? kap_tick_vars_find(declared, ret->var) : NULL;
-    for (size_t i = 0; own && i < ret->n; i++)
-        if (same(&ret->v[i], own))
-            ret->own = i;
+        KAP_TRY(parse_given_values(b->values, declared, arena, ret, err));
+    else if (threshold)
+        make_values_around(threshold, arena, ret);
+    const struct kap_tick_var *current = ret->n ? kap_tick_vars_find(declared, ret->var) : NULL;
+    for (size_t i = 0; current && i < ret->n; i++)
+        if (is_same_value(&ret->v[i], current))
+            ret->current_index = i;
     return KAP_OK;
 }
 
-void kap_value_json(json_t *to, const char *key, const struct kap_tick_var *v)
+void kap_values_put_json(json_t *to, const char *key, const struct kap_tick_var *v)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (v->type == KAP_VAR_DURATION) {

@@ -10,14 +10,14 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#define PIECE_BYTES (64 << 10)
+#define CHUNK_BYTES (64 << 10)
 #define NO_TIME "0001-01-01T00:00:00Z"
 
 /* --- writing --- */
 
 struct kap_brpl_writer {
     struct kap_zip_writer *zip;
-    size_t queries;
+    size_t nqueries;
     struct kap_buf text;
 };
 
@@ -31,11 +31,11 @@ enum kap_status kap_brpl_create(const char *path, struct kap_brpl_writer **ret, 
     return KAP_OK;
 }
 
-enum kap_status kap_brpl_query(struct kap_brpl_writer *w, struct kap_error *err)
+enum kap_status kap_brpl_begin_query(struct kap_brpl_writer *w, struct kap_error *err)
 {
     char name[24];
-    snprintf(name, sizeof name, "%zu", w->queries++);
-    return kap_zip_member(w->zip, name, err);
+    snprintf(name, sizeof name, "%zu", w->nqueries++);
+    return kap_zip_begin_member(w->zip, name, err);
 }
 
 static void put_tags(struct kap_json *j, const struct kap_tags *tags)
@@ -63,7 +63,7 @@ static void put_value(struct kap_json *j, const struct kap_value *v)
     }
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
@@ -73,7 +73,7 @@ static void put_point(struct kap_json *j, const struct kap_point *p)
     struct kap_field *f = KAP_ARRAY(struct kap_field, p->nfields + 1);
     for (uint32_t i = 0; i < p->nfields; i++)
         f[i] = p->fields[i];
-    qsort(f, p->nfields, sizeof *f, by_key);
+    qsort(f, p->nfields, sizeof *f, compare_field_keys);
     kap_json_object(j);
     kap_json_key(j, "fields");
     kap_json_object(j);
@@ -159,24 +159,24 @@ enum kap_status kap_brpl_finish(struct kap_brpl_writer *w, struct kap_error *err
 
 /* --- reading --- */
 
-struct waiting {
+struct queued_block {
     struct kap_block *block;
-    struct waiting *next;
+    struct queued_block *next;
 };
 
-struct query {
+struct query_reader {
     struct kap_brpl_reader *reader;
-    size_t number;
+    size_t index;
     struct kap_zip_stream *stream;
     struct kap_json_split split;
-    struct waiting *first, **last;
+    struct queued_block *first, **last;
     uint64_t records;
-    bool ended;
+    bool is_at_end;
 };
 
 struct kap_brpl_reader {
     struct kap_zip *zip;
-    struct query *queries;
+    struct query_reader *queries;
     size_t n;
 };
 
@@ -187,10 +187,10 @@ enum kap_status kap_brpl_open(const char *path, struct kap_brpl_reader **ret, st
     struct kap_brpl_reader *r = KAP_NEW(struct kap_brpl_reader);
     r->zip = zip;
     r->n = kap_zip_count(zip);
-    r->queries = KAP_ARRAY(struct query, r->n + 1);
+    r->queries = KAP_ARRAY(struct query_reader, r->n + 1);
     enum kap_status st = KAP_OK;
     for (size_t i = 0; i < r->n; i++) {
-        r->queries[i] = (struct query){ .reader = r, .number = i, .split.max_bytes = KAP_RECORDING_BATCH_BYTES };
+        r->queries[i] = (struct query_reader){ .reader = r, .index = i, .split.max_bytes = KAP_RECORDING_BATCH_BYTES };
         r->queries[i].last = &r->queries[i].first;
         if (st == KAP_OK)
             st = kap_zip_stream_open(zip, i, &r->queries[i].stream, err);
@@ -208,8 +208,8 @@ void kap_brpl_close(struct kap_brpl_reader *r)
     if (!r)
         return;
     for (size_t i = 0; i < r->n; i++) {
-        struct query *q = &r->queries[i];
-        for (struct waiting *w = q->first, *next; w; w = next) {
+        struct query_reader *q = &r->queries[i];
+        for (struct queued_block *w = q->first, *next; w; w = next) {
             next = w->next;
             kap_block_free(w->block);
             kap_free(w);
@@ -222,12 +222,12 @@ void kap_brpl_close(struct kap_brpl_reader *r)
     kap_free(r);
 }
 
-size_t kap_brpl_queries(const struct kap_brpl_reader *r)
+size_t kap_brpl_query_count(const struct kap_brpl_reader *r)
 {
     return r->n;
 }
 
-static struct kap_str text_of(const json_t *v)
+static struct kap_str string_or_empty(const json_t *v)
 {
     return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
 }
@@ -238,7 +238,7 @@ static const struct kap_tags *read_tags(json_t *object)
     size_t n = 0;
     const char *key;
     json_t *value;
-    json_object_foreach(object, key, value) v[n++] = (struct kap_tag){ kap_sym_c(key), text_of(value) };
+    json_object_foreach(object, key, value) v[n++] = (struct kap_tag){ kap_sym_c(key), string_or_empty(value) };
     const struct kap_tags *tags = kap_tags_new(v, n);
     kap_free(v);
     return tags;
@@ -249,7 +249,7 @@ static struct kap_value read_value(const json_t *v)
     if (json_is_number(v))
         return kap_value_f(json_number_value(v));
     if (json_is_string(v))
-        return kap_value_s(text_of(v));
+        return kap_value_s(string_or_empty(v));
     if (json_is_boolean(v))
         return kap_value_b(json_is_true(v));
     return (struct kap_value){ .type = KAP_MISSING };
@@ -258,7 +258,7 @@ static struct kap_value read_value(const json_t *v)
 static enum kap_status read_point(struct kap_block *b, const json_t *point, struct kap_error *err)
 {
     int64_t time_ns;
-    KAP_TRY(kap_time_parse_rfc3339(text_of(json_object_get(point, "time")), &time_ns, err));
+    KAP_TRY(kap_time_parse_rfc3339(string_or_empty(json_object_get(point, "time")), &time_ns, err));
     json_t *fields = json_object_get(point, "fields"), *tags = json_object_get(point, "tags");
     struct kap_field *f = KAP_ARRAY(struct kap_field, json_object_size(fields) + 1);
     size_t n = 0;
@@ -277,10 +277,10 @@ static enum kap_status read_block(const json_t *root, struct kap_block **ret, st
     if (!json_is_object(root))
         return kap_fail(err, KAP_EINVAL, "a batch must be a JSON object");
     const struct kap_tags *tags = read_tags(json_object_get(root, "tags"));
-    struct kap_block *b = kap_block_new(kap_sym(text_of(json_object_get(root, "name"))), tags,
+    struct kap_block *b = kap_block_new(kap_sym(string_or_empty(json_object_get(root, "name"))), tags,
                                         json_is_true(json_object_get(root, "byname")));
     kap_tags_unref(tags);
-    const struct kap_str tmax = text_of(json_object_get(root, "tmax"));
+    const struct kap_str tmax = string_or_empty(json_object_get(root, "tmax"));
     b->has_time = tmax.n && !kap_str_is(tmax, NO_TIME);
     const json_t *points = json_object_get(root, "points");
     enum kap_status st = b->has_time ? kap_time_parse_rfc3339(tmax, &b->time_ns, err) : KAP_OK;
@@ -294,9 +294,9 @@ static enum kap_status read_block(const json_t *root, struct kap_block **ret, st
     return KAP_OK;
 }
 
-static enum kap_status take_document(void *ctx, struct kap_str text, struct kap_error *err)
+static enum kap_status on_document(void *ctx, struct kap_str text, struct kap_error *err)
 {
-    struct query *q = ctx;
+    struct query_reader *q = ctx;
     json_error_t why;
     struct kap_block *b = NULL;
     json_t *root = json_loadb(text.p, text.n, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL | JSON_DECODE_ANY, &why);
@@ -310,33 +310,33 @@ static enum kap_status take_document(void *ctx, struct kap_str text, struct kap_
         kap_block_free(b);
         return KAP_OK;
     }
-    struct waiting *w = KAP_NEW(struct waiting);
+    struct queued_block *w = KAP_NEW(struct queued_block);
     w->block = b;
     *q->last = w;
     q->last = &w->next;
     return KAP_OK;
 }
 
-static enum kap_status read_more(struct query *q, struct kap_error *err)
+static enum kap_status read_chunk(struct query_reader *q, struct kap_error *err)
 {
-    char piece[PIECE_BYTES];
+    char chunk[CHUNK_BYTES];
     size_t got;
-    KAP_TRY(kap_zip_read(q->stream, piece, sizeof piece, &got, err));
-    q->ended = got == 0;
-    return got ? kap_json_split_feed(&q->split, kap_strn(piece, got), take_document, q, err)
-               : kap_json_split_end(&q->split, take_document, q, err);
+    KAP_TRY(kap_zip_read(q->stream, chunk, sizeof chunk, &got, err));
+    q->is_at_end = got == 0;
+    return got ? kap_json_split_feed(&q->split, kap_strn(chunk, got), on_document, q, err)
+               : kap_json_split_end(&q->split, on_document, q, err);
 }
 
 enum kap_status kap_brpl_next(struct kap_brpl_reader *r, size_t query, struct kap_block **ret, struct kap_error *err)
 {
-    struct query *q = &r->queries[query];
+    struct query_reader *q = &r->queries[query];
     struct kap_error local = { 0 };
     struct kap_error *e = err ? err : &local;
-    while (!q->first && !q->ended)
-        if (read_more(q, e) != KAP_OK)
-            return kap_wrap(e, "query %zu, record %llu", q->number, (unsigned long long)q->records + 1);
+    while (!q->first && !q->is_at_end)
+        if (read_chunk(q, e) != KAP_OK)
+            return kap_wrap(e, "query %zu, record %llu", q->index, (unsigned long long)q->records + 1);
     *ret = NULL;
-    struct waiting *w = q->first;
+    struct queued_block *w = q->first;
     if (!w)
         return KAP_OK;
     *ret = w->block;
@@ -347,8 +347,8 @@ enum kap_status kap_brpl_next(struct kap_brpl_reader *r, size_t query, struct ka
     return KAP_OK;
 }
 
-static enum kap_status merge(struct kap_brpl_reader *r, struct kap_block **heads, kap_brpl_fn fn, void *ctx,
-                             struct kap_error *err)
+static enum kap_status merge_by_time(struct kap_brpl_reader *r, struct kap_block **heads, kap_brpl_fn fn, void *ctx,
+                                     struct kap_error *err)
 {
     for (size_t i = 0; i < r->n; i++)
         KAP_TRY(kap_brpl_next(r, i, &heads[i], err));
@@ -368,14 +368,14 @@ static enum kap_status merge(struct kap_brpl_reader *r, struct kap_block **heads
 enum kap_status kap_brpl_each(struct kap_brpl_reader *r, kap_brpl_fn fn, void *ctx, struct kap_error *err)
 {
     struct kap_block **heads = KAP_ARRAY(struct kap_block *, r->n + 1);
-    const enum kap_status st = merge(r, heads, fn, ctx, err);
+    const enum kap_status st = merge_by_time(r, heads, fn, ctx, err);
     for (size_t i = 0; i < r->n; i++)
         kap_block_free(heads[i]);
     kap_free((void *)heads);
     return st;
 }
 
-enum kap_status kap_brpl_start(const char *path, int64_t *ret_ns, struct kap_error *err)
+enum kap_status kap_brpl_read_start_time(const char *path, int64_t *ret_ns, struct kap_error *err)
 {
     struct kap_brpl_reader *r;
     struct kap_block *first = NULL;

@@ -29,13 +29,13 @@ struct kap_job {
     struct kap_meta *meta;   /* what it says of itself when it ends */
     struct kap_record_request record;
     struct kap_replay_request replay;
-    struct kap_task_copy task;   /* graph NULL: none is needed */
-    char *path;                  /* of the recording; NULL: none */
-    enum kap_task_type recorded; /* what is in it */
-    bool unfinished;             /* it was still being recorded when the replay was asked for */
-    struct kap_runner *rig;      /* while a replay runs; under the owner's lock */
-    void *rest;                  /* run.c's: what outlives the run for a while */
-    bool listens;                /* a stream recording has begun; under the owner's lock */
+    struct kap_task_copy task;         /* graph NULL: none is needed */
+    char *path;                        /* of the recording; NULL: none */
+    enum kap_task_type recording_type; /* what is in it */
+    bool is_recording_unfinished;      /* it was still being recorded when the replay was asked for */
+    struct kap_runner *runner;         /* while a replay runs; under the owner's lock */
+    void *finished_run;                /* run.c's: what outlives the run for a while */
+    bool is_capturing;                 /* a stream recording has begun; under the owner's lock */
     bool is_deleted; /* its entry was deleted or replaced, so it publishes nothing; under the owner's lock */
     _Atomic bool cancel;
     struct kap_job *next;
@@ -49,7 +49,7 @@ struct kap_replays {
     pthread_cond_t changed;
     struct kap_map *tables[2]; /* struct kap_meta, by kind */
     struct kap_job *jobs;      /* under way, the latest first */
-    bool stopping;
+    bool is_stopping;
 };
 
 /* meta.c: the tables, in memory and on disk. */
@@ -70,7 +70,7 @@ enum kap_status kap_job_record(struct kap_job *job, struct kap_error *err);
 enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struct kap_error *err);
 
 /* A replay's inline handlers stay until their last events have had time to be delivered. */
-bool kap_job_lingers(const struct kap_job *job);
+bool kap_job_has_open_topics(const struct kap_job *job);
 void kap_job_close(struct kap_job *job);
 
 /* sources.c: data that is asked for. */
@@ -83,14 +83,14 @@ enum kap_status kap_query_points(struct kap_job *job, struct kap_str query, stru
                                  const struct kap_stream_sink *sink, struct kap_error *err);
 struct kap_batch_sink {
     void *ctx;
-    enum kap_status (*query)(void *ctx, size_t query, struct kap_error *err); /* NULL: it does not matter */
+    enum kap_status (*begin_query)(void *ctx, size_t query, struct kap_error *err); /* NULL: it does not matter */
     /* Takes the block. */
     enum kap_status (*block)(void *ctx, size_t query, struct kap_block *b, struct kap_error *err);
 };
 enum kap_status kap_query_blocks(struct kap_job *job, struct kap_str query, struct kap_str cluster,
                                  const struct kap_batch_sink *sink, struct kap_error *err);
 /* All queries of a batch task whose ticks are in a range: one query node after the other, or by time. */
-enum kap_status kap_task_blocks(struct kap_job *job, int64_t start_ns, int64_t stop_ns, bool by_time,
-                                const struct kap_batch_sink *sink, struct kap_error *err);
+enum kap_status kap_query_task_blocks(struct kap_job *job, int64_t start_ns, int64_t stop_ns, bool by_time,
+                                      const struct kap_batch_sink *sink, struct kap_error *err);
 
 #endif

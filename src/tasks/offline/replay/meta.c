@@ -39,7 +39,7 @@ static const struct kap_db_schema schema = {
     .damaged_rows = damaged_rows,
 };
 
-#define SHUTDOWN "unexpected Kapacitor shutdown"
+#define SHUTDOWN_ERROR "unexpected Kapacitor shutdown"
 #define STREAM_SUFFIX ".srpl"
 #define BATCH_SUFFIX ".brpl"
 
@@ -73,7 +73,7 @@ struct kap_str kap_meta_id(const struct kap_meta *m)
     return m->kind == KAP_META_RECORDING ? m->recording.id : m->replay.id;
 }
 
-static struct kap_str copy(struct kap_arena *a, struct kap_str s)
+static struct kap_str copy_str(struct kap_arena *a, struct kap_str s)
 {
     return kap_arena_str(a, s.p ? s : KAP_STR(""));
 }
@@ -81,18 +81,18 @@ static struct kap_str copy(struct kap_arena *a, struct kap_str s)
 void kap_recording_copy(struct kap_arena *a, const struct kap_recording *from, struct kap_recording *to)
 {
     *to = *from;
-    to->id = copy(a, from->id);
-    to->error = copy(a, from->error);
+    to->id = copy_str(a, from->id);
+    to->error = copy_str(a, from->error);
 }
 
 void kap_replay_copy(struct kap_arena *a, const struct kap_replay *from, struct kap_replay *to)
 {
     *to = *from;
-    to->id = copy(a, from->id);
-    to->recording = copy(a, from->recording);
-    to->task = copy(a, from->task);
-    to->error = copy(a, from->error);
-    to->stats = copy(a, from->stats);
+    to->id = copy_str(a, from->id);
+    to->recording = copy_str(a, from->recording);
+    to->task = copy_str(a, from->task);
+    to->error = copy_str(a, from->error);
+    to->stats = copy_str(a, from->stats);
 }
 
 /* --- on disk --- */
@@ -109,7 +109,7 @@ static void put_number(struct kap_json *j, const char *key, int64_t value)
     kap_json_i64(j, value);
 }
 
-static void encode(const struct kap_meta *m, struct kap_buf *out)
+static void encode_entry(const struct kap_meta *m, struct kap_buf *out)
 {
     const struct kap_recording *rec = &m->recording;
     const struct kap_replay *rep = &m->replay;
@@ -138,7 +138,7 @@ static void encode(const struct kap_meta *m, struct kap_buf *out)
 static struct kap_str get_text(struct kap_arena *a, const json_t *root, const char *key)
 {
     const json_t *v = json_object_get(root, key);
-    return copy(a, json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR(""));
+    return copy_str(a, json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR(""));
 }
 
 static int64_t get_number(const json_t *root, const char *key)
@@ -151,12 +151,12 @@ static enum kap_run_status get_status(const json_t *root, struct kap_str *error)
 {
     switch (get_number(root, "status")) {
     case KAP_RUN_FINISHED: return KAP_RUN_FINISHED;
-    case KAP_RUN_RUNNING: *error = KAP_STR(SHUTDOWN); return KAP_RUN_FAILED;
+    case KAP_RUN_RUNNING: *error = KAP_STR(SHUTDOWN_ERROR); return KAP_RUN_FAILED;
     default: return KAP_RUN_FAILED;
     }
 }
 
-static struct kap_meta *decode(enum kap_meta_kind kind, struct kap_str id, struct kap_str json)
+static struct kap_meta *decode_entry(enum kap_meta_kind kind, struct kap_str id, struct kap_str json)
 {
     json_t *root = json_loadb(json.p, json.n, JSON_ALLOW_NUL, NULL);
     if (!root)
@@ -165,7 +165,7 @@ static struct kap_meta *decode(enum kap_meta_kind kind, struct kap_str id, struc
     struct kap_arena *a = m->arena;
     if (kind == KAP_META_RECORDING) {
         struct kap_recording *rec = &m->recording;
-        *rec = (struct kap_recording){ .id = copy(a, id),
+        *rec = (struct kap_recording){ .id = copy_str(a, id),
                                        .error = get_text(a, root, "error"),
                                        .size_bytes = get_number(root, "size"),
                                        .date_ns = get_number(root, "date") };
@@ -173,7 +173,7 @@ static struct kap_meta *decode(enum kap_meta_kind kind, struct kap_str id, struc
         rec->status = get_status(root, &rec->error);
     } else {
         struct kap_replay *rep = &m->replay;
-        *rep = (struct kap_replay){ .id = copy(a, id),
+        *rep = (struct kap_replay){ .id = copy_str(a, id),
                                     .error = get_text(a, root, "error"),
                                     .recording = get_text(a, root, "recording"),
                                     .task = get_text(a, root, "task"),
@@ -189,7 +189,7 @@ static struct kap_meta *decode(enum kap_meta_kind kind, struct kap_str id, struc
 
 /* --- the tables --- */
 
-static void run(struct kap_replays *r, enum statement statement, const struct kap_db_value *values, size_t n)
+static void run_statement(struct kap_replays *r, enum statement statement, const struct kap_db_value *values, size_t n)
 {
     const struct kap_db_step step = { statement, n, values };
     const struct kap_db_operation op = { .steps = &step, .n = 1, .name = KAP_STR("") };
@@ -199,10 +199,10 @@ static void run(struct kap_replays *r, enum statement statement, const struct ka
 void kap_meta_put(struct kap_replays *r, struct kap_meta *m)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
-    encode(m, &json);
+    encode_entry(m, &json);
     const struct kap_str id = kap_meta_id(m);
     const struct kap_db_value values[] = { kap_db_int(m->kind), kap_db_text(id), kap_db_text(kap_buf_str(&json)) };
-    run(r, PUT, values, KAP_COUNT(values));
+    run_statement(r, PUT, values, KAP_COUNT(values));
     kap_meta_free(kap_map_put(r->tables[m->kind], id, m));
 }
 
@@ -213,14 +213,14 @@ static void add_entry(struct kap_replays *r, struct kap_meta *m)
     kap_unlock(&r->lock);
 }
 
-void kap_recording_take_over(struct kap_replays *r, const struct kap_recording *from)
+void kap_recording_import(struct kap_replays *r, const struct kap_recording *from)
 {
     struct kap_meta *m = kap_meta_new(KAP_META_RECORDING);
     kap_recording_copy(m->arena, from, &m->recording);
     add_entry(r, m);
 }
 
-void kap_replay_take_over(struct kap_replays *r, const struct kap_replay *from)
+void kap_replay_import(struct kap_replays *r, const struct kap_replay *from)
 {
     struct kap_meta *m = kap_meta_new(KAP_META_REPLAY);
     kap_replay_copy(m->arena, from, &m->replay);
@@ -232,7 +232,7 @@ void kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_st
     const struct kap_db_value values[] = { kap_db_int(kind), kap_db_text(id) };
     struct kap_meta *m = kap_map_del(r->tables[kind], id);
     if (m)
-        run(r, DROP, values, KAP_COUNT(values));
+        run_statement(r, DROP, values, KAP_COUNT(values));
     kap_meta_free(m);
 }
 
@@ -241,7 +241,7 @@ static bool load_row(void *ctx, struct sqlite3_stmt *row)
     struct kap_replays *r = ctx;
     const enum kap_meta_kind kind = sqlite3_column_int(row, 0) == KAP_META_REPLAY ? KAP_META_REPLAY
                                                                                   : KAP_META_RECORDING;
-    struct kap_meta *m = decode(kind, kap_db_column(row, 1), kap_db_column(row, 2));
+    struct kap_meta *m = decode_entry(kind, kap_db_column(row, 1), kap_db_column(row, 2));
     if (m)
         kap_meta_free(kap_map_put(r->tables[kind], kap_meta_id(m), m));
     return true;
@@ -267,7 +267,7 @@ static void adopt_file(struct kap_replays *r, const char *name)
         return;
     struct kap_meta *m = kap_meta_new(KAP_META_RECORDING);
     m->recording = (struct kap_recording){
-        .id = copy(m->arena, id),
+        .id = copy_str(m->arena, id),
         .error = KAP_STR(""),
         .type = batch ? KAP_TASK_BATCH : KAP_TASK_STREAM,
         .size_bytes = st.st_size,

@@ -6,10 +6,10 @@
 #include "stream/nodes/from.h"
 #include "stream/runtime/util.h"
 
-#define LATE_NS (10 * INT64_C(1000000000)) /* how long data may come after its time, where agents write */
-#define SOON_NS INT64_C(1000000000)        /* the same where nothing comes */
-#define IDLE_NS (60 * INT64_C(1000000000)) /* of data with old times: so long may nothing come */
-#define LOOK_NS (100 * INT64_C(1000000))
+#define ACTIVE_GRACE_NS (10 * INT64_C(1000000000)) /* how long data may come after its time, where agents write */
+#define QUIET_GRACE_NS INT64_C(1000000000)         /* the same where nothing comes */
+#define IDLE_TIMEOUT_NS (60 * INT64_C(1000000000)) /* of data with old times: so long may nothing come */
+#define POLL_NS (100 * INT64_C(1000000))
 
 /* --- the live stream --- */
 
@@ -21,13 +21,13 @@ struct tap {
     size_t nnames;
     kap_mutex lock;
     pthread_cond_t changed;
-    int64_t came_ns; /* the last point that was written, or the beginning */
-    bool ended;
+    int64_t last_write_ns; /* the last point that was written, or the beginning */
+    bool has_ended;
     enum kap_status status;
     struct kap_error err;
 };
 
-static bool wanted(const struct tap *t, const struct kap_point *p)
+static bool is_measurement_wanted(const struct tap *t, const struct kap_point *p)
 {
     for (size_t i = 0; i < t->nnames; i++)
         if (t->names[i] == p->name)
@@ -36,31 +36,31 @@ static bool wanted(const struct tap *t, const struct kap_point *p)
 }
 
 /* Past the end; not what is dated ahead of the clock. */
-static bool is_later(const struct tap *t, const struct kap_point *p)
+static bool is_after_stop(const struct tap *t, const struct kap_point *p)
 {
     return p->time_ns > t->stop_ns && p->time_ns - KAP_AHEAD_NS <= kap_clock_wall(t->clock);
 }
 
-static void take_point(void *ctx, const struct kap_point *p)
+static void on_point(void *ctx, const struct kap_point *p)
 {
     struct tap *t = ctx;
-    const bool later = is_later(t, p);
-    if (!wanted(t, p))
+    const bool later = is_after_stop(t, p);
+    if (!is_measurement_wanted(t, p))
         return;
     kap_lock(&t->lock);
-    if (!t->ended && !later) {
+    if (!t->has_ended && !later) {
         t->status = kap_srpl_write(t->writer, p, &t->err);
-        t->came_ns = kap_clock_wall(t->clock);
+        t->last_write_ns = kap_clock_wall(t->clock);
     }
     if (later || t->status != KAP_OK) {
-        t->ended = true;
+        t->has_ended = true;
         pthread_cond_signal(&t->changed);
     }
     kap_unlock(&t->lock);
 }
 
 /* The measurements of the task's from() nodes, unless one takes any. */
-static void find_names(const struct kap_graph *g, struct tap *t)
+static void find_measurements(const struct kap_graph *g, struct tap *t)
 {
     t->names = KAP_ARRAY(const struct kap_sym *, g->n + 1);
     for (size_t i = 0; i < g->n; i++) {
@@ -78,25 +78,26 @@ static void find_names(const struct kap_graph *g, struct tap *t)
 }
 
 /* Whether no point from before the end is to be expected any more. With the lock held. */
-static bool is_over(const struct kap_job *job, const struct tap *t, bool is_past)
+static bool has_timed_out(const struct kap_job *job, const struct tap *t, bool is_past)
 {
     const int64_t now_ns = kap_clock_wall(t->clock);
     if (is_past) /* old data is being written */
-        return now_ns - t->came_ns > IDLE_NS;
-    if (now_ns - t->stop_ns <= SOON_NS)
+        return now_ns - t->last_write_ns > IDLE_TIMEOUT_NS;
+    if (now_ns - t->stop_ns <= QUIET_GRACE_NS)
         return false;
-    return now_ns - t->stop_ns > LATE_NS ||
-           now_ns - kap_engine_came_ns(job->owner->opt.engine, job->task.dbrps, job->task.ndbrps, t->names, t->nnames) >
-               LATE_NS;
+    return now_ns - t->stop_ns > ACTIVE_GRACE_NS ||
+           now_ns - kap_engine_last_arrival_ns(job->owner->opt.engine, job->task.dbrps, job->task.ndbrps, t->names,
+                                               t->nnames) >
+               ACTIVE_GRACE_NS;
 }
 
 /* Until a point is later than the end, or none comes. */
 static void wait_for_end(struct kap_job *job, struct tap *t, bool is_past)
 {
     kap_lock(&t->lock);
-    while (!t->ended && !atomic_load(&job->cancel) && !is_over(job, t, is_past))
-        kap_cond_wait_for(&t->changed, &t->lock, LOOK_NS);
-    t->ended = true;
+    while (!t->has_ended && !atomic_load(&job->cancel) && !has_timed_out(job, t, is_past))
+        kap_cond_wait_for(&t->changed, &t->lock, POLL_NS);
+    t->has_ended = true;
     kap_unlock(&t->lock);
 }
 
@@ -107,13 +108,13 @@ static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
                      .lock = KAP_MUTEX("replay/record"),
                      .changed = PTHREAD_COND_INITIALIZER };
     KAP_TRY(kap_srpl_create(job->path, &t.writer, err));
-    find_names(job->task.graph, &t);
-    t.came_ns = kap_clock_wall(t.clock);
-    const bool is_past = t.came_ns >= t.stop_ns;
+    find_measurements(job->task.graph, &t);
+    t.last_write_ns = kap_clock_wall(t.clock);
+    const bool is_past = t.last_write_ns >= t.stop_ns;
     struct kap_engine *engine = job->owner->opt.engine;
-    const uint64_t handle = kap_engine_tap(engine, job->task.dbrps, job->task.ndbrps, take_point, &t);
+    const uint64_t handle = kap_engine_tap(engine, job->task.dbrps, job->task.ndbrps, on_point, &t);
     kap_lock(&job->owner->lock);
-    job->listens = true;
+    job->is_capturing = true;
     pthread_cond_broadcast(&job->owner->changed);
     kap_unlock(&job->owner->lock);
     wait_for_end(job, &t, is_past);
@@ -136,7 +137,7 @@ static enum kap_status write_point(void *ctx, const struct kap_point *p, struct 
 
 static enum kap_status begin_query(void *ctx, size_t query, struct kap_error *err)
 {
-    return kap_brpl_query(ctx, err);
+    return kap_brpl_begin_query(ctx, err);
 }
 
 static enum kap_status write_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
@@ -163,7 +164,7 @@ static enum kap_status record_blocks(struct kap_job *job, struct kap_error *err)
     KAP_TRY(kap_brpl_create(job->path, &w, err));
     const struct kap_batch_sink sink = { w, begin_query, write_block };
     const enum kap_status st = rq->kind == KAP_RECORD_BATCH
-                                   ? kap_task_blocks(job, rq->start_ns, rq->stop_ns, false, &sink, err)
+                                   ? kap_query_task_blocks(job, rq->start_ns, rq->stop_ns, false, &sink, err)
                                    : kap_query_blocks(job, rq->query, rq->cluster, &sink, err);
     const enum kap_status closed = kap_brpl_finish(w, st == KAP_OK ? err : NULL);
     return st != KAP_OK ? st : closed;

@@ -32,14 +32,14 @@ enum kap_status kap_srpl_next(struct kap_srpl_reader *r, struct kap_point *ret, 
 typedef enum kap_status (*kap_srpl_fn)(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
 enum kap_status kap_srpl_each(const char *path, kap_srpl_fn fn, void *ctx, struct kap_error *err);
 /* Where that clock begins. *ret_ns stays as it is if the file is empty. */
-enum kap_status kap_srpl_start(const char *path, int64_t *ret_ns, struct kap_error *err);
+enum kap_status kap_srpl_read_start_time(const char *path, int64_t *ret_ns, struct kap_error *err);
 
 /* --- batches --- */
 
 struct kap_brpl_writer;
 enum kap_status kap_brpl_create(const char *path, struct kap_brpl_writer **ret, struct kap_error *err);
 /* Batches that follow are those of the next query; called before the first one too. */
-enum kap_status kap_brpl_query(struct kap_brpl_writer *w, struct kap_error *err);
+enum kap_status kap_brpl_begin_query(struct kap_brpl_writer *w, struct kap_error *err);
 enum kap_status kap_brpl_write(struct kap_brpl_writer *w, const struct kap_block *b, struct kap_error *err);
 /* Frees in any case. NULL is fine. */
 enum kap_status kap_brpl_finish(struct kap_brpl_writer *w, struct kap_error *err);
@@ -47,13 +47,14 @@ enum kap_status kap_brpl_finish(struct kap_brpl_writer *w, struct kap_error *err
 struct kap_brpl_reader;
 enum kap_status kap_brpl_open(const char *path, struct kap_brpl_reader **ret, struct kap_error *err);
 void kap_brpl_close(struct kap_brpl_reader *r); /* NULL is fine */
-size_t kap_brpl_queries(const struct kap_brpl_reader *r);
+size_t kap_brpl_query_count(const struct kap_brpl_reader *r);
 /* The next batch with points of a query; owned by the caller. *ret NULL: the end. */
 enum kap_status kap_brpl_next(struct kap_brpl_reader *r, size_t query, struct kap_block **ret, struct kap_error *err);
 /* Calls fn for each batch of all queries, the one with the earliest time first; of equal ones that of the first query. fn may change the
  * batch, and owns nothing. */
 typedef enum kap_status (*kap_brpl_fn)(void *ctx, size_t query, struct kap_block *b, struct kap_error *err);
 enum kap_status kap_brpl_each(struct kap_brpl_reader *r, kap_brpl_fn fn, void *ctx, struct kap_error *err);
-enum kap_status kap_brpl_start(const char *path, int64_t *ret_ns, struct kap_error *err); /* as kap_srpl_start() */
+enum kap_status kap_brpl_read_start_time(const char *path, int64_t *ret_ns,
+                                         struct kap_error *err); /* as kap_srpl_read_start_time() */
 
 #endif

@@ -39,7 +39,7 @@ void kap_replays_free(struct kap_replays *r)
     if (!r)
         return;
     kap_lock(&r->lock);
-    r->stopping = true;
+    r->is_stopping = true;
     for (struct kap_job *j = r->jobs; j; j = j->next)
         atomic_store(&j->cancel, true);
     pthread_cond_broadcast(&r->changed);
@@ -124,7 +124,7 @@ static void finish_replay(struct kap_job *job, enum kap_status st, const struct 
 }
 
 /* One that was deleted while it ran leaves nothing behind. */
-static void publish_end(struct kap_job *job)
+static void store_result(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
     kap_lock(&r->lock);
@@ -135,12 +135,12 @@ static void publish_end(struct kap_job *job)
     kap_unlock(&r->lock);
 }
 
-static void linger(struct kap_job *job)
+static void wait_for_deliveries(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     kap_lock(&r->lock);
-    while (!r->stopping) {
+    while (!r->is_stopping) {
         const int64_t until_ns = began_ns + (find_same_id(r->jobs, job) == job ? LINGER_NS : SHORT_LINGER_NS);
         const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
         if (left_ns <= 0)
@@ -164,9 +164,9 @@ static void *run_job(void *arg)
         const enum kap_status st = kap_job_replay(job, &stats, &err);
         finish_replay(job, st, &stats, &err);
     }
-    publish_end(job);
-    if (kap_job_lingers(job))
-        linger(job);
+    store_result(job);
+    if (kap_job_has_open_topics(job))
+        wait_for_deliveries(job);
     kap_job_close(job);
     kap_lock(&r->lock);
     for (struct kap_job **at = &r->jobs; *at; at = &(*at)->next) {
@@ -181,7 +181,7 @@ static void *run_job(void *arg)
     return NULL;
 }
 
-static bool is_under_way(const struct kap_replays *r, const struct kap_job *job)
+static bool is_job_listed(const struct kap_replays *r, const struct kap_job *job)
 {
     const struct kap_job *j = r->jobs;
     while (j && j != job)
@@ -190,9 +190,9 @@ static bool is_under_way(const struct kap_replays *r, const struct kap_job *job)
 }
 
 /* What is written after a recording was answered for is in it. Under the lock; the job may end, and go, meanwhile. */
-static void wait_until_it_listens(struct kap_replays *r, const struct kap_job *job)
+static void wait_until_capturing(struct kap_replays *r, const struct kap_job *job)
 {
-    while (is_under_way(r, job) && !job->listens)
+    while (is_job_listed(r, job) && !job->is_capturing)
         kap_cond_wait(&r->changed, &r->lock);
 }
 
@@ -206,16 +206,16 @@ static enum kap_status add_job(struct kap_job *job, struct kap_error *err)
     pthread_t thread;
     if (kap_map_get(r->tables[kind], id) && (is_recording || job->replay.kind != KAP_REPLAY_RECORDING))
         return kap_fail(err, KAP_EEXIST, "%s already exists", is_recording ? "recording" : "replay");
-    if (r->stopping)
+    if (r->is_stopping)
         return kap_fail(err, KAP_ESTATE, "the server is stopping");
     if (kap_thread_start(&thread, "replay", run_job, job) != 0)
         return kap_fail(err, KAP_EINTERNAL, "no thread could be started");
     pthread_detach(thread);
     cancel_jobs(r, kind, id);
-    struct kap_meta *shown = kap_meta_new(kind);
-    kap_recording_copy(shown->arena, &job->meta->recording, &shown->recording);
-    kap_replay_copy(shown->arena, &job->meta->replay, &shown->replay);
-    kap_meta_put(r, shown);
+    struct kap_meta *entry = kap_meta_new(kind);
+    kap_recording_copy(entry->arena, &job->meta->recording, &entry->recording);
+    kap_replay_copy(entry->arena, &job->meta->replay, &entry->replay);
+    kap_meta_put(r, entry);
     job->next = r->jobs;
     r->jobs = job;
     return KAP_OK;
@@ -228,7 +228,7 @@ static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
     kap_lock(&r->lock);
     const enum kap_status st = add_job(job, err);
     if (st == KAP_OK && job->meta->kind == KAP_META_RECORDING && job->record.kind == KAP_RECORD_STREAM)
-        wait_until_it_listens(r, job);
+        wait_until_capturing(r, job);
     kap_unlock(&r->lock);
     if (st != KAP_OK)
         free_job(job);
@@ -280,8 +280,8 @@ static enum kap_status prepare_record(struct kap_job *job, const struct kap_reco
     return KAP_OK;
 }
 
-enum kap_status kap_record(struct kap_replays *r, const struct kap_record_request *rq, struct kap_arena *arena,
-                           struct kap_recording *ret, struct kap_error *err)
+enum kap_status kap_recording_start(struct kap_replays *r, const struct kap_record_request *rq, struct kap_arena *arena,
+                                    struct kap_recording *ret, struct kap_error *err)
 {
     struct kap_job *job = new_job(r);
     const enum kap_status st = prepare_record(job, rq, err);
@@ -289,10 +289,10 @@ enum kap_status kap_record(struct kap_replays *r, const struct kap_record_reques
         free_job(job);
         return st;
     }
-    struct kap_recording shown;
-    kap_recording_copy(arena, &job->meta->recording, &shown);
+    struct kap_recording metadata;
+    kap_recording_copy(arena, &job->meta->recording, &metadata);
     KAP_TRY(start_job(job, err));
-    *ret = shown;
+    *ret = metadata;
     return KAP_OK;
 }
 
@@ -320,8 +320,8 @@ static enum kap_status prepare_replay(struct kap_job *job, const struct kap_repl
         if (kap_recording_get(r, rq->recording, a, &rec, err) != KAP_OK)
             return kap_wrap(err, "recording not found");
         job->path = kap_recording_path(r, rec.id, rec.type);
-        job->recorded = rec.type;
-        job->unfinished = rec.status == KAP_RUN_RUNNING;
+        job->recording_type = rec.type;
+        job->is_recording_unfinished = rec.status == KAP_RUN_RUNNING;
     }
     job->meta = kap_meta_new(KAP_META_REPLAY);
     const struct kap_replay rep = { .id = job->replay.id,
@@ -343,10 +343,10 @@ enum kap_status kap_replay_start(struct kap_replays *r, const struct kap_replay_
         free_job(job);
         return st;
     }
-    struct kap_replay shown;
-    kap_replay_copy(arena, &job->meta->replay, &shown);
+    struct kap_replay metadata;
+    kap_replay_copy(arena, &job->meta->replay, &metadata);
     KAP_TRY(start_job(job, err));
-    *ret = shown;
+    *ret = metadata;
     return KAP_OK;
 }
 
@@ -374,24 +374,24 @@ enum kap_status kap_replay_get(struct kap_replays *r, struct kap_str id, struct 
     return m ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no replay exists");
 }
 
-static int64_t date_of(const struct kap_meta *m)
+static int64_t get_date(const struct kap_meta *m)
 {
     return m->kind == KAP_META_RECORDING ? m->recording.date_ns : m->replay.date_ns;
 }
 
 /* The reference's order: by the second, then by ID, the last one first. */
-static int latest_first(const void *a, const void *b)
+static int compare_newest_first(const void *a, const void *b)
 {
     const struct kap_meta *x = *(struct kap_meta *const *)a, *y = *(struct kap_meta *const *)b;
-    const int64_t tx = date_of(x) / KAP_S, ty = date_of(y) / KAP_S;
+    const int64_t tx = get_date(x) / KAP_S, ty = get_date(y) / KAP_S;
     if (tx != ty)
         return tx > ty ? -1 : 1;
     return kap_str_cmp(kap_meta_id(y), kap_meta_id(x));
 }
 
 /* Under the lock. Those that fit (a bad pattern fits nothing), from offset on, at most limit; owned array. */
-static struct kap_meta **find(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str pattern, int64_t offset,
-                              int64_t limit, size_t *ret_n)
+static struct kap_meta **find_entries(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str pattern,
+                                      int64_t offset, int64_t limit, size_t *ret_n)
 {
     struct kap_meta **v = KAP_ARRAY(struct kap_meta *, kap_map_len(r->tables[kind]) + 1);
     size_t n = 0, i = 0;
@@ -400,11 +400,11 @@ static struct kap_meta **find(struct kap_replays *r, enum kap_meta_kind kind, st
     while (kap_map_next(r->tables[kind], &i, &id, &m))
         if (pattern.n == 0 || kap_glob(pattern, id) == 1)
             v[n++] = m;
-    qsort((void *)v, n, sizeof *v, latest_first);
+    qsort((void *)v, n, sizeof *v, compare_newest_first);
     const size_t from = offset < 0 ? 0 : (size_t)KAP_MIN((uint64_t)offset, (uint64_t)n);
-    const size_t left = n - from, take = limit < 0 ? 0 : (size_t)KAP_MIN((uint64_t)limit, (uint64_t)left);
-    memmove((void *)v, (void *)(v + from), take * sizeof *v);
-    *ret_n = take;
+    const size_t left = n - from, count = limit < 0 ? 0 : (size_t)KAP_MIN((uint64_t)limit, (uint64_t)left);
+    memmove((void *)v, (void *)(v + from), count * sizeof *v);
+    *ret_n = count;
     return v;
 }
 
@@ -412,7 +412,7 @@ struct kap_recording *kap_recording_list(struct kap_replays *r, struct kap_str p
                                          struct kap_arena *arena, size_t *ret_n)
 {
     kap_lock(&r->lock);
-    struct kap_meta **v = find(r, KAP_META_RECORDING, pattern, offset, limit, ret_n);
+    struct kap_meta **v = find_entries(r, KAP_META_RECORDING, pattern, offset, limit, ret_n);
     const size_t n = *ret_n;
     struct kap_recording *list = KAP_ARENA_ARRAY(arena, struct kap_recording, n + 1);
     for (size_t i = 0; i < n; i++)
@@ -422,16 +422,16 @@ struct kap_recording *kap_recording_list(struct kap_replays *r, struct kap_str p
     return list;
 }
 
-bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str task, struct kap_task_stats *ret,
-                        struct kap_graph **graph)
+bool kap_replay_get_live_stats(struct kap_replays *r, struct kap_str id, struct kap_str task,
+                               struct kap_task_stats *ret, struct kap_graph **graph)
 {
     bool found = false;
     kap_lock(&r->lock);
     for (const struct kap_job *job = r->jobs; job && !found; job = job->next) {
-        found = job->rig && !job->is_deleted && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
+        found = job->runner && !job->is_deleted && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
         if (!found)
             continue;
-        kap_runner_stats(job->rig, ret);
+        kap_runner_stats(job->runner, ret);
         *graph = kap_graph_ref(job->task.graph);
     }
     kap_unlock(&r->lock);
@@ -442,7 +442,7 @@ struct kap_replay *kap_replay_list(struct kap_replays *r, struct kap_str pattern
                                    struct kap_arena *arena, size_t *ret_n)
 {
     kap_lock(&r->lock);
-    struct kap_meta **v = find(r, KAP_META_REPLAY, pattern, offset, limit, ret_n);
+    struct kap_meta **v = find_entries(r, KAP_META_REPLAY, pattern, offset, limit, ret_n);
     const size_t n = *ret_n;
     struct kap_replay *list = KAP_ARENA_ARRAY(arena, struct kap_replay, n + 1);
     for (size_t i = 0; i < n; i++)

@@ -78,13 +78,13 @@ struct kap_record_request { /* an empty id: a UUID */
     int64_t start_ns, stop_ns;
 };
 /* Starts. KAP_ENOTFOUND: no such task. KAP_EEXIST: "recording already exists". */
-enum kap_status kap_record(struct kap_replays *r, const struct kap_record_request *rq, struct kap_arena *arena,
-                           struct kap_recording *ret, struct kap_error *err);
+enum kap_status kap_recording_start(struct kap_replays *r, const struct kap_record_request *rq, struct kap_arena *arena,
+                                    struct kap_recording *ret, struct kap_error *err);
 
 /* One that another server made; replaces what is known of its ID. The same for replays. */
-void kap_recording_take_over(struct kap_replays *r, const struct kap_recording *from);
+void kap_recording_import(struct kap_replays *r, const struct kap_recording *from);
 struct kap_replay;
-void kap_replay_take_over(struct kap_replays *r, const struct kap_replay *from);
+void kap_replay_import(struct kap_replays *r, const struct kap_replay *from);
 
 /* --- replays --- */
 
@@ -108,8 +108,8 @@ enum kap_status kap_replay_delete(struct kap_replays *r, struct kap_str id, stru
 struct kap_task_stats; /* stream/runtime/stats.h */
 /* The statistics of the private run of `task` in a replay, as they are now; false: no such replay runs. Owned:
  * kap_task_stats_done(), and a reference of the graph. */
-bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str task, struct kap_task_stats *ret,
-                        struct kap_graph **graph);
+bool kap_replay_get_live_stats(struct kap_replays *r, struct kap_str id, struct kap_str task,
+                               struct kap_task_stats *ret, struct kap_graph **graph);
 
 struct kap_replay_request {
     enum { KAP_REPLAY_RECORDING, KAP_REPLAY_BATCH, KAP_REPLAY_QUERY } kind;

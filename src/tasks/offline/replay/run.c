@@ -15,30 +15,30 @@
 #define SETTLE_NS \
     (10 * INT64_C(1000000000)) /* for what the task has written to be in InfluxDB when the replay is over */
 
-struct text {
+struct topic_name {
     char *s;
-    struct text *next;
+    struct topic_name *next;
 };
 
 struct run {
     struct kap_job *job;
     struct kap_services services; /* the real ones but for a few; ctx is this */
     const struct kap_services *real;
-    struct kap_runner *rig;
-    bool recording_time, real_clock, started;
-    int64_t zero_ns;                       /* when it began */
+    struct kap_runner *runner;
+    bool recording_time, real_clock, has_started;
+    int64_t start_ns;                      /* when it began */
     int64_t shift_ns;                      /* from the data's time to that of the replay */
-    struct text *topics;                   /* to be closed when their events are delivered */
+    struct topic_name *topics;             /* to be closed when their events are delivered */
     const struct kap_graph_node **queries; /* in the order of recordings */
     size_t nqueries;
-    int64_t batch_ns;     /* of the batch before */
-    int64_t published_ns; /* when httpOut nodes were last asked for their results; monotonic */
+    int64_t previous_batch_ns; /* of the batch before */
+    int64_t published_ns;      /* when httpOut nodes were last asked for their results; monotonic */
 };
 
 /* --- services: what must not meet the live task's --- */
 
 /* "main" is the scope of the live tasks, and a replay deletes the topics of its scope. */
-static struct kap_str scope_of(const struct run *r)
+static struct kap_str get_scope(const struct run *r)
 {
     return kap_str_is(r->job->replay.id, "main") ? KAP_STR("main-replay") : r->job->replay.id;
 }
@@ -52,7 +52,7 @@ static bool alert_restore(void *ctx, const struct kap_alert_lookup *who, struct 
 static void alert_collect(void *ctx, struct kap_event *ev)
 {
     const struct run *r = ctx;
-    ev->replayed = true;
+    ev->is_replayed = true;
     r->real->alert_collect(r->real->ctx, ev);
 }
 
@@ -61,7 +61,7 @@ static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
 {
     const struct run *r = ctx;
     struct kap_event replayed = kap_event_borrow(ev);
-    replayed.replayed = true;
+    replayed.is_replayed = true;
     return r->real->alert_is_inhibited && r->real->alert_is_inhibited(r->real->ctx, &replayed);
 }
 
@@ -75,8 +75,8 @@ static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct 
 static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_node *node)
 {
     struct run *r = ctx;
-    struct text *t = KAP_NEW(struct text);
-    *t = (struct text){ kap_strndup(topic.p, topic.n), r->topics };
+    struct topic_name *t = KAP_NEW(struct topic_name);
+    *t = (struct topic_name){ kap_strndup(topic.p, topic.n), r->topics };
     r->topics = t;
 }
 
@@ -119,7 +119,7 @@ static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines
 {
     const struct run *r = ctx;
     struct kap_influxdb_lines own = *w;
-    own.single = true;
+    own.is_only_writer = true;
     return r->real->influxdb_write(r->real->ctx, &own, err);
 }
 
@@ -173,8 +173,8 @@ static void set_services(struct run *r)
         .console_url = real->console_url,
         .server_id = real->server_id,
         .cluster_id = real->cluster_id,
-        .scope = scope_of(r),
-        .hurries = !r->real_clock,
+        .scope = get_scope(r),
+        .is_fast_forward = !r->real_clock,
         .publish_on_request = true,
         .alert_restore = alert_restore,
         .alert_collect = alert_collect,
@@ -198,7 +198,7 @@ static void set_services(struct run *r)
 
 /* --- time --- */
 
-static enum kap_status stopped(const struct run *r, struct kap_error *err)
+static enum kap_status check_cancelled(const struct run *r, struct kap_error *err)
 {
     return atomic_load(&r->job->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
@@ -207,7 +207,7 @@ static enum kap_status stopped(const struct run *r, struct kap_error *err)
 static void publish_outputs(struct run *r)
 {
     const int64_t now_ns = kap_clock_mono(r->job->owner->opt.clock);
-    struct kap_instance *s = kap_runner_instance(r->rig);
+    struct kap_instance *s = kap_runner_instance(r->runner);
     if (now_ns - r->published_ns < SLEEP_NS)
         return;
     r->published_ns = now_ns;
@@ -217,19 +217,19 @@ static void publish_outputs(struct run *r)
 }
 
 /* Brings the run's clock to the time of what comes next; a real clock is waited for. */
-static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns, struct kap_error *err)
+static enum kap_status advance_clock(struct run *r, int64_t data_ns, int64_t replay_ns, struct kap_error *err)
 {
     if (!r->real_clock) {
-        kap_runner_advance(r->rig, shown_ns);
+        kap_runner_advance(r->runner, replay_ns);
         publish_outputs(r);
-        return stopped(r, err);
+        return check_cancelled(r, err);
     }
     const struct kap_clock *clock = r->job->owner->opt.clock;
     for (;;) {
         const int64_t now_ns = kap_clock_wall(clock), left_ns = data_ns + r->shift_ns - now_ns;
-        kap_runner_advance(r->rig, now_ns);
+        kap_runner_advance(r->runner, now_ns);
         publish_outputs(r);
-        KAP_TRY(stopped(r, err));
+        KAP_TRY(check_cancelled(r, err));
         if (left_ns <= 0)
             return KAP_OK;
         kap_sleep(KAP_MIN(left_ns, SLEEP_NS));
@@ -237,54 +237,54 @@ static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns,
 }
 
 /* To those who ask how the run gets on; NULL: it does not run any more. */
-static void show_runner(struct run *r, struct kap_runner *rig)
+static void set_job_runner(struct run *r, struct kap_runner *runner)
 {
     kap_lock(&r->job->owner->lock);
-    r->job->rig = rig;
+    r->job->runner = runner;
     kap_unlock(&r->job->owner->lock);
 }
 
 /* The first data fixes how the replay's time and the data's belong together. */
-static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *err)
+static enum kap_status start_runner(struct run *r, int64_t data_ns, struct kap_error *err)
 {
-    if (r->started)
+    if (r->has_started)
         return KAP_OK;
-    r->started = true;
-    r->shift_ns = r->zero_ns - data_ns;
+    r->has_started = true;
+    r->shift_ns = r->start_ns - data_ns;
     const struct kap_runner_options options = {
         .task = r->job->replay.task,
-        .run = scope_of(r),
+        .run = get_scope(r),
         .services = &r->services,
-        .now_ns = r->real_clock || !r->recording_time ? r->zero_ns : data_ns,
+        .now_ns = r->real_clock || !r->recording_time ? r->start_ns : data_ns,
     };
-    if (kap_runner_new(r->job->task.graph, &options, &r->rig, err) != KAP_OK)
+    if (kap_runner_new(r->job->task.graph, &options, &r->runner, err) != KAP_OK)
         return kap_wrap(err, "task start");
-    show_runner(r, r->rig);
+    set_job_runner(r, r->runner);
     return KAP_OK;
 }
 
 /* --- streams --- */
 
-static enum kap_status feed_at(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
+static enum kap_status feed_point_at(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
     struct run *r = ctx;
-    KAP_TRY(begin(r, clock_ns, err));
+    KAP_TRY(start_runner(r, clock_ns, err));
     const int64_t shift_ns = r->recording_time ? 0 : r->shift_ns;
-    struct kap_point shown = *p;
-    shown.time_ns += shift_ns;
-    KAP_TRY(come_to(r, clock_ns, clock_ns + shift_ns, err));
-    kap_runner_point(r->rig, NULL, &shown);
-    return kap_runner_settle(r->rig, err);
+    struct kap_point shifted = *p;
+    shifted.time_ns += shift_ns;
+    KAP_TRY(advance_clock(r, clock_ns, clock_ns + shift_ns, err));
+    kap_runner_point(r->runner, NULL, &shifted);
+    return kap_runner_flush_loopback(r->runner, err);
 }
 
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
-    return feed_at(ctx, p, p->time_ns, err);
+    return feed_point_at(ctx, p, p->time_ns, err);
 }
 
 /* --- batches --- */
 
-static enum kap_status wrong_number(const struct run *r, size_t n, struct kap_error *err)
+static enum kap_status fail_query_count(const struct run *r, size_t n, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "unexpected number of batch collectors. exp %zu got %zu", n, r->nqueries);
 }
@@ -299,42 +299,42 @@ static void shift_points(struct run *r, struct kap_block *b)
 static enum kap_status feed_prometheus(struct run *r, const char *node, struct kap_block *b, struct kap_error *err)
 {
     const int64_t data_ns = b->time_ns;
-    KAP_TRY(begin(r, data_ns, err));
+    KAP_TRY(start_runner(r, data_ns, err));
     if (!r->recording_time) {
         shift_points(r, b);
         b->time_ns += r->shift_ns;
     }
-    KAP_TRY(come_to(r, data_ns, b->time_ns, err));
-    kap_runner_block(r->rig, node, b);
-    return kap_runner_settle(r->rig, err);
+    KAP_TRY(advance_clock(r, data_ns, b->time_ns, err));
+    kap_runner_block(r->runner, node, b);
+    return kap_runner_flush_loopback(r->runner, err);
 }
 
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct run *r = ctx;
     if (query >= r->nqueries)
-        return wrong_number(r, query + 1, err);
+        return fail_query_count(r, query + 1, err);
     if (r->queries[query]->type == &kap_node_query_prom && b->has_time)
         return feed_prometheus(r, r->queries[query]->name, b, err);
     if (b->n == 0) {
-        b->time_ns = b->has_time ? b->time_ns : r->batch_ns;
-        KAP_TRY(begin(r, b->time_ns, err));
+        b->time_ns = b->has_time ? b->time_ns : r->previous_batch_ns;
+        KAP_TRY(start_runner(r, b->time_ns, err));
     } else {
         const int64_t last_data_ns = b->points[b->n - 1].time_ns;
-        KAP_TRY(begin(r, b->points[0].time_ns, err));
+        KAP_TRY(start_runner(r, b->points[0].time_ns, err));
         if (!r->recording_time)
             shift_points(r, b);
         const int64_t last_ns = b->points[b->n - 1].time_ns;
         if (!b->has_time || b->time_ns < last_ns)
             b->time_ns = last_ns;
-        KAP_TRY(come_to(r, last_data_ns, b->time_ns, err));
+        KAP_TRY(advance_clock(r, last_data_ns, b->time_ns, err));
     }
-    r->batch_ns = b->time_ns;
-    kap_runner_block(r->rig, r->queries[query]->name, b);
-    return kap_runner_settle(r->rig, err);
+    r->previous_batch_ns = b->time_ns;
+    kap_runner_block(r->runner, r->queries[query]->name, b);
+    return kap_runner_flush_loopback(r->runner, err);
 }
 
-static enum kap_status take_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
+static enum kap_status feed_and_free_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     const enum kap_status st = feed_block(ctx, query, b, err);
     kap_block_free(b);
@@ -345,8 +345,9 @@ static enum kap_status play_batches(struct run *r, struct kap_error *err)
 {
     struct kap_brpl_reader *reader;
     KAP_TRY(kap_brpl_open(r->job->path, &reader, err));
-    const size_t n = kap_brpl_queries(reader);
-    const enum kap_status st = n == r->nqueries ? kap_brpl_each(reader, feed_block, r, err) : wrong_number(r, n, err);
+    const size_t n = kap_brpl_query_count(reader);
+    const enum kap_status st = n == r->nqueries ? kap_brpl_each(reader, feed_block, r, err)
+                                                : fail_query_count(r, n, err);
     kap_brpl_close(reader);
     return st;
 }
@@ -355,37 +356,37 @@ static enum kap_status play_batches(struct run *r, struct kap_error *err)
 
 static enum kap_status play_recording(struct run *r, bool batch, struct kap_error *err)
 {
-    const bool of_batches = r->job->recorded == KAP_TASK_BATCH;
+    const bool of_batches = r->job->recording_type == KAP_TASK_BATCH;
     if (of_batches != batch)
         return kap_fail(err, KAP_EINVAL, "it is a recording of %s and %.*s a %s task",
                         of_batches ? "batches" : "a stream", KAP_STR_ARG(r->job->replay.task),
                         batch ? "batch" : "stream");
-    return batch ? play_batches(r, err) : kap_srpl_each(r->job->path, feed_at, r, err);
+    return batch ? play_batches(r, err) : kap_srpl_each(r->job->path, feed_point_at, r, err);
 }
 
-static enum kap_status play(struct run *r, struct kap_error *err)
+static enum kap_status play_source(struct run *r, struct kap_error *err)
 {
     struct kap_job *job = r->job;
     const struct kap_replay_request *rq = &job->replay;
     const bool batch = job->task.graph->type == KAP_TASK_BATCH;
-    const struct kap_batch_sink blocks = { r, NULL, take_block };
+    const struct kap_batch_sink blocks = { r, NULL, feed_and_free_block };
     const struct kap_stream_sink points = { r, feed_point };
     switch (rq->kind) {
-    case KAP_REPLAY_BATCH: return kap_task_blocks(job, rq->start_ns, rq->stop_ns, true, &blocks, err);
+    case KAP_REPLAY_BATCH: return kap_query_task_blocks(job, rq->start_ns, rq->stop_ns, true, &blocks, err);
     case KAP_REPLAY_QUERY:
         if (batch && r->nqueries != 1)
-            return wrong_number(r, 1, err);
+            return fail_query_count(r, 1, err);
         return batch ? kap_query_blocks(job, rq->query, rq->cluster, &blocks, err)
                      : kap_query_points(job, rq->query, rq->cluster, &points, err);
     default: return play_recording(r, batch, err);
     }
 }
 
-static void take_stats(const struct run *r, struct kap_buf *out)
+static void write_stats(const struct run *r, struct kap_buf *out)
 {
     struct kap_task_stats stats;
     struct kap_json j;
-    kap_runner_stats(r->rig, &stats);
+    kap_runner_stats(r->runner, &stats);
     kap_json_init(&j, out, false);
     kap_task_stats_json(&stats, &j);
     kap_task_stats_done(&stats);
@@ -394,7 +395,7 @@ static void take_stats(const struct run *r, struct kap_buf *out)
 static void close_topics(struct run *r)
 {
     while (r->topics) {
-        struct text *t = r->topics;
+        struct topic_name *t = r->topics;
         r->topics = t->next;
         if (r->real->alert_close)
             r->real->alert_close(r->real->ctx, kap_str(t->s), NULL);
@@ -407,20 +408,20 @@ static void close_topics(struct run *r)
 
 static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct kap_error *err)
 {
-    if (play(r, err) != KAP_OK)
+    if (play_source(r, err) != KAP_OK)
         return strncmp(err->msg, "task start: ", 12) == 0 ? err->status : kap_wrap(err, "running replay");
-    KAP_TRY(begin(r, r->zero_ns, err)); /* nothing came */
-    take_stats(r, stats);
-    kap_runner_finish(r->rig);
-    kap_influxdb_settle(r->job->owner->opt.influxdb, SETTLE_NS);
-    if (kap_runner_settle(r->rig, err) != KAP_OK)
+    KAP_TRY(start_runner(r, r->start_ns, err)); /* nothing came */
+    write_stats(r, stats);
+    kap_runner_finish(r->runner);
+    kap_influxdb_await_writes(r->job->owner->opt.influxdb, SETTLE_NS);
+    if (kap_runner_flush_loopback(r->runner, err) != KAP_OK)
         return kap_wrap(err, "task run");
     return KAP_OK;
 }
 
 enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struct kap_error *err)
 {
-    if (job->unfinished)
+    if (job->is_recording_unfinished)
         return kap_fail(err, KAP_ESTATE, "recording '%.*s' is still running: replay it when it has finished",
                         KAP_STR_ARG(job->meta->replay.recording));
     struct run *r = KAP_NEW(struct run);
@@ -428,28 +429,28 @@ enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struc
     r->real = job->owner->opt.services;
     r->recording_time = job->replay.recording_time;
     r->real_clock = job->replay.real_clock;
-    r->zero_ns = kap_clock_wall(job->owner->opt.clock);
+    r->start_ns = kap_clock_wall(job->owner->opt.clock);
     set_services(r);
-    r->queries = kap_batch_source_nodes(job->task.graph, &r->nqueries);
+    r->queries = kap_batch_source_list_nodes(job->task.graph, &r->nqueries);
     const enum kap_status st = play_to_end(r, stats, err);
-    show_runner(r, NULL);
-    kap_runner_free(r->rig);
+    set_job_runner(r, NULL);
+    kap_runner_free(r->runner);
     kap_free((void *)r->queries);
-    job->rest = r;
+    job->finished_run = r;
     return st;
 }
 
 void kap_job_close(struct kap_job *job)
 {
-    struct run *r = job->rest;
+    struct run *r = job->finished_run;
     if (!r)
         return;
     close_topics(r);
     kap_free(r);
-    job->rest = NULL;
+    job->finished_run = NULL;
 }
 
-bool kap_job_lingers(const struct kap_job *job)
+bool kap_job_has_open_topics(const struct kap_job *job)
 {
-    return job->rest && ((const struct run *)job->rest)->topics;
+    return job->finished_run && ((const struct run *)job->finished_run)->topics;
 }

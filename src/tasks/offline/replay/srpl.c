@@ -11,7 +11,7 @@
 #include <zlib.h>
 
 #define GZ_BUFFER_BYTES (256 << 10)
-#define PIECE_BYTES (64 << 10)
+#define CHUNK_BYTES (64 << 10)
 #define RUN_RECORDS 512 /* that are parsed together */
 
 /* --- writing --- */
@@ -40,7 +40,7 @@ enum kap_status kap_srpl_create(const char *path, struct kap_srpl_writer **ret, 
     return KAP_OK;
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
@@ -52,7 +52,7 @@ enum kap_status kap_srpl_write(struct kap_srpl_writer *w, const struct kap_point
     for (uint32_t i = 0; i < p->nfields; i++)
         w->fields[i] = p->fields[i];
     if (p->nfields > 1)
-        qsort(w->fields, p->nfields, sizeof *w->fields, by_key);
+        qsort(w->fields, p->nfields, sizeof *w->fields, compare_field_keys);
     sorted.fields = w->fields;
     kap_buf_reset(&w->text);
     kap_buf_addf(&w->text, "%s\n%s\n", p->db->s, p->rp->s);
@@ -86,22 +86,22 @@ enum kap_status kap_srpl_finish(struct kap_srpl_writer *w, struct kap_error *err
 struct kap_srpl_reader {
     gzFile gz;
     char *path;
-    struct kap_buf bytes; /* read, not cut into lines yet, from `at` on */
-    size_t at;
-    bool ended;
+    struct kap_buf bytes; /* read, not cut into lines yet, from `offset` on */
+    size_t offset;
+    bool is_at_eof;
     struct kap_buf db, rp, next_db, next_rp, lines;
-    bool have_next;   /* next_db and next_rp are those of a record whose line comes next */
-    uint64_t records; /* read in whole */
-    size_t in_run;    /* records in `lines` */
-    size_t line_at;   /* in `lines`, when they are parsed one by one */
-    bool one_by_one;
+    bool has_next_header; /* next_db and next_rp are those of a record whose line comes next */
+    uint64_t records;     /* read in whole */
+    size_t run_records;   /* records in `lines` */
+    size_t line_offset;   /* in `lines`, when they are parsed one by one */
+    bool parses_one_by_one;
     struct kap_line_parser *parser;
     struct kap_series_cache *cache;
     struct kap_map *sources;
     uint32_t nsources;
     struct kap_line_batch batch;
-    struct kap_line_room room; /* for the point that was given last */
-    size_t given;              /* of the batch's points */
+    struct kap_line_field_buf point_storage; /* for the point that was given last */
+    size_t nreturned;                        /* of the batch's points */
 };
 
 enum kap_status kap_srpl_open(const char *path, struct kap_srpl_reader **ret, struct kap_error *err)
@@ -139,71 +139,72 @@ void kap_srpl_close(struct kap_srpl_reader *r)
     kap_free(r);
 }
 
-static enum kap_status fill(struct kap_srpl_reader *r, struct kap_error *err)
+static enum kap_status read_chunk(struct kap_srpl_reader *r, struct kap_error *err)
 {
-    if (r->at) {
-        memmove(r->bytes.p, r->bytes.p + r->at, r->bytes.n - r->at);
-        r->bytes.n -= r->at;
-        r->at = 0;
+    if (r->offset) {
+        memmove(r->bytes.p, r->bytes.p + r->offset, r->bytes.n - r->offset);
+        r->bytes.n -= r->offset;
+        r->offset = 0;
     }
     if (r->bytes.n > KAP_RECORDING_LINE_BYTES)
         return kap_fail(err, KAP_ELIMIT, "record %llu: a line has more than %d bytes",
                         (unsigned long long)r->records + 1, KAP_RECORDING_LINE_BYTES);
-    char *p = kap_buf_reserve(&r->bytes, PIECE_BYTES);
-    const int got = gzread(r->gz, p, PIECE_BYTES);
+    char *p = kap_buf_reserve(&r->bytes, CHUNK_BYTES);
+    const int got = gzread(r->gz, p, CHUNK_BYTES);
     int code = Z_OK;
     const char *why = gzerror(r->gz, &code);
     if (got < 0 || (got == 0 && code != Z_OK && code != Z_STREAM_END))
         return kap_fail(err, KAP_EIO, "record %llu: read replay file failed: %s", (unsigned long long)r->records + 1,
                         code == Z_ERRNO ? strerror(errno) : why);
     r->bytes.n += (size_t)got;
-    r->ended = got == 0;
+    r->is_at_eof = got == 0;
     return KAP_OK;
 }
 
 /* A line without its end; *have false: there is none any more. Valid until the next call. */
-static enum kap_status next_line(struct kap_srpl_reader *r, struct kap_str *ret, bool *have, struct kap_error *err)
+static enum kap_status next_line(struct kap_srpl_reader *r, struct kap_str *ret, bool *has_line, struct kap_error *err)
 {
     const char *end = NULL;
-    while (!(end = r->bytes.n > r->at ? memchr(r->bytes.p + r->at, '\n', r->bytes.n - r->at) : NULL) && !r->ended)
-        KAP_TRY(fill(r, err));
-    const char *start = r->bytes.p + r->at;
-    *have = end || r->bytes.n > r->at;
-    if (!*have)
+    while (!(end = r->bytes.n > r->offset ? memchr(r->bytes.p + r->offset, '\n', r->bytes.n - r->offset) : NULL) &&
+           !r->is_at_eof)
+        KAP_TRY(read_chunk(r, err));
+    const char *start = r->bytes.p + r->offset;
+    *has_line = end || r->bytes.n > r->offset;
+    if (!*has_line)
         return KAP_OK;
-    size_t n = end ? (size_t)(end - start) : r->bytes.n - r->at;
-    r->at += n + (end != NULL);
+    size_t n = end ? (size_t)(end - start) : r->bytes.n - r->offset;
+    r->offset += n + (end != NULL);
     if (n && start[n - 1] == '\r')
         n--;
     *ret = kap_strn(start, n);
     return KAP_OK;
 }
 
-static void set(struct kap_buf *b, struct kap_str s)
+static void set_buf(struct kap_buf *b, struct kap_str s)
 {
     kap_buf_reset(b);
     kap_buf_add(b, s);
 }
 
-static enum kap_status cut_short(const struct kap_srpl_reader *r, struct kap_error *err)
+static enum kap_status fail_truncated(const struct kap_srpl_reader *r, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "record %llu: invalid replay file format, expected another line",
                     (unsigned long long)r->records + 1);
 }
 
-static enum kap_status read_head(struct kap_srpl_reader *r, struct kap_error *err)
+static enum kap_status read_header(struct kap_srpl_reader *r, struct kap_error *err)
 {
     struct kap_str line;
-    bool have;
-    KAP_TRY(next_line(r, &line, &have, err));
-    if (!have)
+    bool has_line;
+    KAP_TRY(next_line(r, &line, &has_line, err));
+    if (!has_line)
         return KAP_OK;
-    set(&r->next_db, line);
-    KAP_TRY(next_line(r, &line, &have, err));
-    if (!have)
-        return cut_short(r, err);
-    set(&r->next_rp, line);
-    r->have_next = true;
+    set_buf(&r->next_db, line);
+    KAP_TRY(next_line(r, &line, &has_line, err));
+    if (!has_line)
+        return fail_truncated(r, err);
+    set_buf(&r->next_rp, line);
+    r->has_next_header = true;
     return KAP_OK;
 }
 
@@ -211,34 +212,34 @@ static enum kap_status read_head(struct kap_srpl_reader *r, struct kap_error *er
 static enum kap_status read_run(struct kap_srpl_reader *r, struct kap_error *err)
 {
     kap_buf_reset(&r->lines);
-    r->in_run = 0;
-    while (r->in_run < RUN_RECORDS) {
-        if (!r->have_next)
-            KAP_TRY(read_head(r, err));
-        if (!r->have_next)
+    r->run_records = 0;
+    while (r->run_records < RUN_RECORDS) {
+        if (!r->has_next_header)
+            KAP_TRY(read_header(r, err));
+        if (!r->has_next_header)
             break;
-        if (r->in_run == 0) {
-            set(&r->db, kap_buf_str(&r->next_db));
-            set(&r->rp, kap_buf_str(&r->next_rp));
+        if (r->run_records == 0) {
+            set_buf(&r->db, kap_buf_str(&r->next_db));
+            set_buf(&r->rp, kap_buf_str(&r->next_rp));
         } else if (!kap_str_eq(kap_buf_str(&r->db), kap_buf_str(&r->next_db)) ||
                    !kap_str_eq(kap_buf_str(&r->rp), kap_buf_str(&r->next_rp))) {
             break;
         }
         struct kap_str line;
-        bool have;
-        KAP_TRY(next_line(r, &line, &have, err));
-        if (!have)
-            return cut_short(r, err);
+        bool has_line;
+        KAP_TRY(next_line(r, &line, &has_line, err));
+        if (!has_line)
+            return fail_truncated(r, err);
         kap_buf_add(&r->lines, line);
         kap_buf_addc(&r->lines, '\n');
-        r->have_next = false;
-        r->in_run++;
+        r->has_next_header = false;
+        r->run_records++;
         r->records++;
     }
     return KAP_OK;
 }
 
-static const struct kap_source *source_of(struct kap_srpl_reader *r)
+static const struct kap_source *get_source(struct kap_srpl_reader *r)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     kap_buf_add(&key, kap_buf_str(&r->db));
@@ -253,51 +254,51 @@ static const struct kap_source *source_of(struct kap_srpl_reader *r)
     return s;
 }
 
-static enum kap_status parse(struct kap_srpl_reader *r, struct kap_str lines, struct kap_error *err)
+static enum kap_status parse_lines(struct kap_srpl_reader *r, struct kap_str lines, struct kap_error *err)
 {
     const struct kap_line_options opts = { .unit_ns = 1 };
-    r->given = 0;
+    r->nreturned = 0;
     kap_line_batch_clear(&r->batch);
-    return kap_line_parse(r->parser, r->cache, source_of(r), lines, &opts, &r->batch, err);
+    return kap_line_parse(r->parser, r->cache, get_source(r), lines, &opts, &r->batch, err);
 }
 
 /* The next record of the run alone. */
 static enum kap_status parse_one(struct kap_srpl_reader *r, struct kap_error *err)
 {
-    const struct kap_str rest = kap_strn(r->lines.p + r->line_at, r->lines.n - r->line_at);
+    const struct kap_str rest = kap_strn(r->lines.p + r->line_offset, r->lines.n - r->line_offset);
     const char *end = memchr(rest.p, '\n', rest.n);
     const size_t n = end ? (size_t)(end - rest.p) : rest.n;
-    if (parse(r, kap_strn(rest.p, n), err) != KAP_OK) {
-        const uint64_t number = r->records - r->in_run + 1;
+    if (parse_lines(r, kap_strn(rest.p, n), err) != KAP_OK) {
+        const uint64_t number = r->records - r->run_records + 1;
         return kap_wrap(err, "record %llu", (unsigned long long)number);
     }
-    r->line_at += n + (end != NULL);
-    r->in_run--;
+    r->line_offset += n + (end != NULL);
+    r->run_records--;
     return KAP_OK;
 }
 
-static enum kap_status refill(struct kap_srpl_reader *r, bool *more, struct kap_error *err)
+static enum kap_status parse_more(struct kap_srpl_reader *r, bool *more, struct kap_error *err)
 {
     struct kap_error local = { 0 };
-    if (r->one_by_one && r->in_run > 0) {
+    if (r->parses_one_by_one && r->run_records > 0) {
         *more = true;
         return parse_one(r, err ? err : &local);
     }
-    r->one_by_one = false;
-    struct kap_error broken;
-    const enum kap_status st = read_run(r, &broken);
-    if (st != KAP_OK && r->in_run == 0) {
+    r->parses_one_by_one = false;
+    struct kap_error read_error;
+    const enum kap_status st = read_run(r, &read_error);
+    if (st != KAP_OK && r->run_records == 0) {
         if (err)
-            *err = broken;
+            *err = read_error;
         return st;
     }
-    *more = r->in_run > 0;
-    if (!*more || (st == KAP_OK && parse(r, kap_buf_str(&r->lines), NULL) == KAP_OK))
+    *more = r->run_records > 0;
+    if (!*more || (st == KAP_OK && parse_lines(r, kap_buf_str(&r->lines), NULL) == KAP_OK))
         return KAP_OK;
     /* what is before the damage is handed out first; a file that is cut short fails again at the next run */
-    r->one_by_one = true;
-    r->line_at = 0;
-    r->given = 0;
+    r->parses_one_by_one = true;
+    r->line_offset = 0;
+    r->nreturned = 0;
     kap_line_batch_clear(&r->batch);
     return KAP_OK;
 }
@@ -305,22 +306,22 @@ static enum kap_status refill(struct kap_srpl_reader *r, bool *more, struct kap_
 enum kap_status kap_srpl_next(struct kap_srpl_reader *r, struct kap_point *ret, bool *more, struct kap_error *err)
 {
     *more = true;
-    while (r->given >= r->batch.n) {
-        KAP_TRY(refill(r, more, err));
+    while (r->nreturned >= r->batch.n) {
+        KAP_TRY(parse_more(r, more, err));
         if (!*more)
             return KAP_OK;
     }
-    kap_line_batch_point(&r->batch, r->given++, &r->room, ret);
+    kap_line_batch_point(&r->batch, r->nreturned++, &r->point_storage, ret);
     return KAP_OK;
 }
 
 /* For the point that kap_srpl_next() gave last. */
-static int64_t clock_of(const struct kap_srpl_reader *r, const struct kap_point *p)
+static int64_t get_clock_time(const struct kap_srpl_reader *r, const struct kap_point *p)
 {
-    struct kap_line_room room;
+    struct kap_line_field_buf storage;
     struct kap_point next = *p;
-    if (r->given < r->batch.n)
-        kap_line_batch_point(&r->batch, r->given, &room, &next);
+    if (r->nreturned < r->batch.n)
+        kap_line_batch_point(&r->batch, r->nreturned, &storage, &next);
     return kap_runner_clock_at(p->time_ns, next.time_ns);
 }
 
@@ -332,12 +333,12 @@ enum kap_status kap_srpl_each(const char *path, kap_srpl_fn fn, void *ctx, struc
     enum kap_status st = KAP_OK;
     KAP_TRY(kap_srpl_open(path, &r, err));
     while (st == KAP_OK && (st = kap_srpl_next(r, &p, &more, err)) == KAP_OK && more)
-        st = fn(ctx, &p, clock_of(r, &p), err);
+        st = fn(ctx, &p, get_clock_time(r, &p), err);
     kap_srpl_close(r);
     return st;
 }
 
-enum kap_status kap_srpl_start(const char *path, int64_t *ret_ns, struct kap_error *err)
+enum kap_status kap_srpl_read_start_time(const char *path, int64_t *ret_ns, struct kap_error *err)
 {
     struct kap_srpl_reader *r;
     struct kap_point p;
@@ -345,7 +346,7 @@ enum kap_status kap_srpl_start(const char *path, int64_t *ret_ns, struct kap_err
     KAP_TRY(kap_srpl_open(path, &r, err));
     const enum kap_status st = kap_srpl_next(r, &p, &more, err);
     if (st == KAP_OK && more)
-        *ret_ns = clock_of(r, &p);
+        *ret_ns = get_clock_time(r, &p);
     kap_srpl_close(r);
     return st;
 }

@@ -26,7 +26,7 @@ static enum kap_status io_error(const char *what, const char *path, struct kap_e
 struct member {
     char *name;
     FILE *from;
-    uint64_t at, left, size; /* `left`: deflated bytes that libzip has not read yet */
+    uint64_t offset, left, size; /* `left`: deflated bytes that libzip has not read yet */
     uint32_t crc;
     zip_error_t error;
 };
@@ -34,10 +34,10 @@ struct member {
 struct kap_zip_writer {
     FILE *f;
     char *path;
-    uint64_t at, headers; /* bytes in the file, and those that the archive will add */
+    uint64_t file_bytes, header_bytes; /* bytes in the file, and those that the archive will add */
     struct member *members;
     size_t n, cap;
-    z_stream z;
+    z_stream deflater;
     unsigned char out[16384];
 };
 
@@ -49,7 +49,7 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
     struct kap_zip_writer *z = KAP_NEW(struct kap_zip_writer);
     z->f = f;
     z->path = kap_strdup(path);
-    if (deflateInit2(&z->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, -MAX_WBITS, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
+    if (deflateInit2(&z->deflater, Z_DEFAULT_COMPRESSION, Z_DEFLATED, -MAX_WBITS, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
         (void)kap_zip_finish(z, NULL);
         return kap_fail(err, KAP_EINTERNAL, "the compressor could not be set up");
     }
@@ -59,20 +59,20 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
 
 static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str data, int flush, struct kap_error *err)
 {
-    z->z.next_in = (unsigned char *)(uintptr_t)data.p;
-    z->z.avail_in = (uInt)data.n;
+    z->deflater.next_in = (unsigned char *)(uintptr_t)data.p;
+    z->deflater.avail_in = (uInt)data.n;
     do {
-        z->z.next_out = z->out;
-        z->z.avail_out = sizeof z->out;
-        (void)deflate(&z->z, flush);
-        const size_t n = sizeof z->out - z->z.avail_out;
-        if (z->at + z->headers + n > SIZE_LIMIT)
+        z->deflater.next_out = z->out;
+        z->deflater.avail_out = sizeof z->out;
+        (void)deflate(&z->deflater, flush);
+        const size_t n = sizeof z->out - z->deflater.avail_out;
+        if (z->file_bytes + z->header_bytes + n > SIZE_LIMIT)
             return kap_fail(err, KAP_ELIMIT, "%s would have more than 4 GiB", z->path);
         if (fwrite(z->out, 1, n, z->f) != n)
             return io_error("cannot write", z->path, err);
-        z->at += n;
+        z->file_bytes += n;
         z->members[z->n - 1].left += n;
-    } while (z->z.avail_out == 0);
+    } while (z->deflater.avail_out == 0);
     return KAP_OK;
 }
 
@@ -81,15 +81,15 @@ static enum kap_status end_member(struct kap_zip_writer *z, struct kap_error *er
     return z->n ? deflate_piece(z, KAP_STR(""), Z_FINISH, err) : KAP_OK;
 }
 
-enum kap_status kap_zip_member(struct kap_zip_writer *z, const char *name, struct kap_error *err)
+enum kap_status kap_zip_begin_member(struct kap_zip_writer *z, const char *name, struct kap_error *err)
 {
     if (z->n == MEMBERS_MAX)
         return kap_fail(err, KAP_ELIMIT, "%s would have more than %d members", z->path, MEMBERS_MAX);
     KAP_TRY(end_member(z, err));
-    (void)deflateReset(&z->z);
+    (void)deflateReset(&z->deflater);
     KAP_GROW(z->members, z->cap, z->n + 1);
-    z->members[z->n++] = (struct member){ .name = kap_strdup(name), .at = z->at };
-    z->headers += HEADER_BYTES + 2 * strlen(name);
+    z->members[z->n++] = (struct member){ .name = kap_strdup(name), .offset = z->file_bytes };
+    z->header_bytes += HEADER_BYTES + 2 * strlen(name);
     return KAP_OK;
 }
 
@@ -104,7 +104,7 @@ enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, str
 }
 
 /* The source of a member, as zip_source_function(3) describes it. */
-static zip_int64_t give_member(void *ctx, void *data, zip_uint64_t n, zip_source_cmd_t command)
+static zip_int64_t on_source_command(void *ctx, void *data, zip_uint64_t n, zip_source_cmd_t command)
 {
     struct member *m = ctx;
     zip_stat_t *st = data;
@@ -119,11 +119,11 @@ static zip_int64_t give_member(void *ctx, void *data, zip_uint64_t n, zip_source
         return sizeof *st;
     case ZIP_SOURCE_READ:
         n = KAP_MIN(n, m->left);
-        if (pread(fileno(m->from), data, n, (off_t)m->at) != (ssize_t)n) {
+        if (pread(fileno(m->from), data, n, (off_t)m->offset) != (ssize_t)n) {
             zip_error_set(&m->error, ZIP_ER_READ, EIO);
             return -1;
         }
-        m->at += n;
+        m->offset += n;
         m->left -= n;
         return (zip_int64_t)n;
     default: return 0;
@@ -134,7 +134,7 @@ static bool add_members(struct kap_zip_writer *z, FILE *from, zip_t *archive)
 {
     for (struct member *m = z->members; m < z->members + z->n; m++) {
         m->from = from;
-        zip_source_t *source = zip_source_function(archive, give_member, m);
+        zip_source_t *source = zip_source_function(archive, on_source_command, m);
         if (!source || zip_file_add(archive, m->name, source, 0) < 0) {
             zip_source_free(source);
             return false;
@@ -162,7 +162,7 @@ static enum kap_status write_archive(struct kap_zip_writer *z, struct kap_error 
     const int fd = open(z->path,
                         O_RDONLY | O_CLOEXEC); /* the new file has the mode of the old one, but not its owner */
     if (fd >= 0) {
-        kap_give_to_folder(fd, z->path);
+        kap_chown_like_folder(fd, z->path);
         close(fd);
     }
     return st;
@@ -173,7 +173,7 @@ enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err)
     if (!z)
         return KAP_OK;
     const enum kap_status st = write_archive(z, err);
-    (void)deflateEnd(&z->z);
+    (void)deflateEnd(&z->deflater);
     fclose(z->f);
     for (size_t i = 0; i < z->n; i++)
         kap_free(z->members[i].name);
@@ -196,7 +196,7 @@ struct kap_zip_stream {
     uint64_t left; /* bytes, according to the directory */
 };
 
-static enum kap_status damaged(const char *path, const char *what, struct kap_error *err)
+static enum kap_status fail_damaged(const char *path, const char *what, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "%s is no valid zip file: %s", path, what);
 }
@@ -210,7 +210,7 @@ enum kap_status kap_zip_open(const char *path, struct kap_zip **ret, struct kap_
     zip_error_init(&why);
     zip_source_t *source = zip_source_filep_create(f, 0, -1, &why);
     zip_t *archive = source ? zip_open_from_source(source, ZIP_RDONLY, &why) : NULL;
-    const enum kap_status st = archive ? KAP_OK : damaged(path, zip_error_strerror(&why), err);
+    const enum kap_status st = archive ? KAP_OK : fail_damaged(path, zip_error_strerror(&why), err);
     zip_error_fini(&why);
     if (!source)
         fclose(f);
@@ -246,13 +246,13 @@ enum kap_status kap_zip_stream_open(const struct kap_zip *z, size_t member, stru
 {
     zip_stat_t st;
     if (zip_stat_index(z->archive, member, 0, &st) != 0)
-        return damaged(z->path, zip_strerror(z->archive), err);
+        return fail_damaged(z->path, zip_strerror(z->archive), err);
     /* No recorder uses another method, and bzip2 would let a small file take much more time and memory. */
     if (st.comp_method != ZIP_CM_STORE && st.comp_method != ZIP_CM_DEFLATE)
         return kap_fail(err, KAP_EINVAL, "%s: a member is packed by the unknown method %u", z->path, st.comp_method);
     zip_file_t *file = zip_fopen_index(z->archive, member, 0);
     if (!file)
-        return damaged(z->path, zip_strerror(z->archive), err);
+        return fail_damaged(z->path, zip_strerror(z->archive), err);
     *ret = KAP_NEW(struct kap_zip_stream);
     **ret = (struct kap_zip_stream){ z->path, file, st.size };
     return KAP_OK;
@@ -270,9 +270,9 @@ enum kap_status kap_zip_read(struct kap_zip_stream *s, char *p, size_t n, size_t
     const zip_int64_t bytes = zip_fread(s->file, p, n);
     *got = (size_t)KAP_MAX(bytes, 0);
     if (bytes < 0)
-        return damaged(s->path, zip_file_strerror(s->file), err);
+        return fail_damaged(s->path, zip_file_strerror(s->file), err);
     if (*got > s->left || (*got == 0 && n && s->left)) /* libzip 1.7 compares only the checksum */
-        return damaged(s->path, "the size of a member differs", err);
+        return fail_damaged(s->path, "the size of a member differs", err);
     s->left -= *got;
     return KAP_OK;
 }

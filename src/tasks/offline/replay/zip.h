@@ -10,7 +10,7 @@ struct kap_zip_writer;
 
 enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, struct kap_error *err);
 /* Ends the member before and starts the next. */
-enum kap_status kap_zip_member(struct kap_zip_writer *z, const char *name, struct kap_error *err);
+enum kap_status kap_zip_begin_member(struct kap_zip_writer *z, const char *name, struct kap_error *err);
 enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, struct kap_error *err);
 /* Makes the file an archive, for which the disk must hold it twice for a moment. `z` is freed in any case. NULL is fine. */
 enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err);

@@ -16,15 +16,15 @@
 #include "stream/runtime/offline_runner.h"
 #include "tasks/offline/replay/recording.h"
 
-struct feeding {
+struct feeder {
     const struct kap_task_test_case *c;
-    struct kap_runner *rig;
+    struct kap_runner *runner;
     int64_t start_ns;
-    const char *const *queries;                   /* names of the query nodes */
-    const struct kap_graph_node *const *recorded; /* they, in the order of recordings */
+    const char *const *queries;                          /* names of the query nodes */
+    const struct kap_graph_node *const *recording_order; /* they, in the order of recordings */
     size_t nqueries;
     /* The batch that is being collected. */
-    bool in_batch;
+    bool is_in_response;
     const char *node;
     int64_t batch_ns;
     struct kap_buf lines;  /* of one series */
@@ -53,7 +53,7 @@ static bool next_line(struct kap_str *rest, struct kap_str *ret)
 }
 
 /* The first word of a line, and the text after it. */
-static struct kap_str word(struct kap_str *line)
+static struct kap_str take_word(struct kap_str *line)
 {
     const char *space = line->n ? memchr(line->p, ' ', line->n) : NULL;
     const struct kap_str first = space ? kap_strn(line->p, (size_t)(space - line->p)) : *line;
@@ -62,13 +62,13 @@ static struct kap_str word(struct kap_str *line)
 }
 
 /* "advance 1m" is no line of the measurement "advance": that would have an '='. */
-static bool is_word(struct kap_str line, const char *name)
+static bool is_directive(struct kap_str line, const char *name)
 {
-    const struct kap_str first = word(&line);
+    const struct kap_str first = take_word(&line);
     return kap_str_is(first, name) && (line.n == 0 || !memchr(line.p, '=', line.n));
 }
 
-static enum kap_status read_time(const struct feeding *f, struct kap_str s, int64_t *ret, struct kap_error *err)
+static enum kap_status read_time(const struct feeder *f, struct kap_str s, int64_t *ret, struct kap_error *err)
 {
     int64_t i, ns;
     if (s.n && s.p[0] == '+') {
@@ -84,7 +84,7 @@ static enum kap_status read_time(const struct feeding *f, struct kap_str s, int6
 }
 
 /* Its time, if it has one; `rest` is the line without. */
-static bool split_time(const struct feeding *f, struct kap_str line, struct kap_str *rest, int64_t *ret)
+static bool split_time(const struct feeder *f, struct kap_str line, struct kap_str *rest, int64_t *ret)
 {
     struct kap_error ignored;
     const char *space = line.n ? memrchr(line.p, ' ', line.n) : NULL;
@@ -98,7 +98,7 @@ static bool split_time(const struct feeding *f, struct kap_str line, struct kap_
 }
 
 /* The part of a line that names its series. */
-static struct kap_str series_of(struct kap_str line)
+static struct kap_str get_series(struct kap_str line)
 {
     for (size_t i = 0; i < line.n; i++) {
         if (line.p[i] == '\\')
@@ -110,7 +110,7 @@ static struct kap_str series_of(struct kap_str line)
 }
 
 /* "host,dc" of "cpu,host=a,dc=b". */
-static void dims_of(struct kap_str series, struct kap_buf *name, struct kap_buf *dims)
+static void split_series(struct kap_str series, struct kap_buf *name, struct kap_buf *dims)
 {
     bool in_name = true, in_key = false;
     for (size_t i = 0; i < series.n; i++) {
@@ -132,147 +132,147 @@ static void dims_of(struct kap_str series, struct kap_buf *name, struct kap_buf 
 }
 
 /* The clock for a point of that time; the next point may show that the time is a mistake. */
-static int64_t clock_at(const struct feeding *f, int64_t time_ns)
+static int64_t get_clock_time(const struct feeder *f, int64_t time_ns)
 {
     struct kap_str rest = f->rest, line, before;
     int64_t next_ns;
     while (next_line(&rest, &line))
-        if (!is_word(line, "advance") && split_time(f, line, &before, &next_ns))
+        if (!is_directive(line, "advance") && split_time(f, line, &before, &next_ns))
             return kap_runner_clock_at(time_ns, next_ns);
     return time_ns;
 }
 
 /* --- feeding --- */
 
-static enum kap_status end_series(struct feeding *f, struct kap_error *err)
+static enum kap_status end_series(struct feeder *f, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     KAP_AUTO_BUF struct kap_buf dims = { 0 };
     if (f->lines.n == 0)
         return KAP_OK;
-    dims_of(f->series, &name, &dims);
-    const enum kap_status st = kap_runner_write_batch(f->rig, f->node, kap_buf_str(&name).p, f->batch_ns,
+    split_series(f->series, &name, &dims);
+    const enum kap_status st = kap_runner_write_batch(f->runner, f->node, kap_buf_str(&name).p, f->batch_ns,
                                                       kap_buf_str(&dims).p, f->lines.p, err);
     kap_buf_reset(&f->lines);
     KAP_TRY(st);
-    return kap_runner_check(f->rig, err);
+    return kap_runner_check(f->runner, err);
 }
 
 /* The query was answered, be it without a row. */
-static enum kap_status end_batch(struct feeding *f, struct kap_error *err)
+static enum kap_status end_response(struct feeder *f, struct kap_error *err)
 {
     KAP_TRY(end_series(f, err));
-    if (!f->in_batch)
+    if (!f->is_in_response)
         return KAP_OK;
-    kap_runner_answered(f->rig, f->node, f->batch_ns);
-    kap_runner_progress(f->rig, f->node, f->batch_ns + 1);
-    return kap_runner_check(f->rig, err);
+    kap_runner_end_response(f->runner, f->node, f->batch_ns);
+    kap_runner_progress(f->runner, f->node, f->batch_ns + 1);
+    return kap_runner_check(f->runner, err);
 }
 
-static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struct kap_error *err)
+static enum kap_status begin_response(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
-    (void)word(&rest);
-    const struct kap_str time = word(&rest);
+    (void)take_word(&line);
+    const struct kap_str time = take_word(&line);
     if (f->nqueries == 0)
         return kap_fail(err, KAP_EINVAL, "batches are for tasks that query");
     KAP_TRY(read_time(f, time, &f->batch_ns, err));
-    f->node = rest.n ? NULL : f->queries[0];
-    for (size_t i = 0; rest.n && i < f->nqueries; i++)
-        if (kap_str_is(rest, f->queries[i]))
+    f->node = line.n ? NULL : f->queries[0];
+    for (size_t i = 0; line.n && i < f->nqueries; i++)
+        if (kap_str_is(line, f->queries[i]))
             f->node = f->queries[i];
     if (!f->node)
-        return kap_fail(err, KAP_EINVAL, "there is no query %.*s", KAP_STR_ARG(rest));
-    f->in_batch = true;
-    kap_runner_come_to(f->rig, f->batch_ns);
+        return kap_fail(err, KAP_EINVAL, "there is no query %.*s", KAP_STR_ARG(line));
+    f->is_in_response = true;
+    kap_runner_advance_if_later(f->runner, f->batch_ns);
     return KAP_OK;
 }
 
-static enum kap_status feed_line(struct feeding *f, struct kap_str line, struct kap_error *err)
+static enum kap_status feed_point_line(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    int64_t ns = kap_runner_now(f->rig);
+    int64_t ns = kap_runner_now(f->runner);
     const bool has_time = split_time(f, line, &line, &ns);
     kap_buf_addf(&text, "%.*s %lld\n", KAP_STR_ARG(line), (long long)ns);
-    if (!f->in_batch) {
+    if (!f->is_in_response) {
         if (f->nqueries)
             return kap_fail(err, KAP_EINVAL, "data of a batch task needs a line 'batch TIME' above it");
-        if (has_time && ns > kap_runner_now(f->rig))
-            kap_runner_come_to(f->rig, clock_at(f, ns));
-        KAP_TRY(kap_runner_write(f->rig, f->c->db, f->c->rp, text.p, err));
-        return kap_runner_check(f->rig, err);
+        if (has_time && ns > kap_runner_now(f->runner))
+            kap_runner_advance_if_later(f->runner, get_clock_time(f, ns));
+        KAP_TRY(kap_runner_write(f->runner, f->c->db, f->c->rp, text.p, err));
+        return kap_runner_check(f->runner, err);
     }
-    if (!kap_str_eq(f->series, series_of(line)))
+    if (!kap_str_eq(f->series, get_series(line)))
         KAP_TRY(end_series(f, err));
-    f->series = series_of(line);
+    f->series = get_series(line);
     kap_buf_add(&f->lines, kap_buf_str(&text));
     return KAP_OK;
 }
 
-static enum kap_status feed_text_line(struct feeding *f, struct kap_str line, struct kap_error *err)
+static enum kap_status feed_text_line(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     int64_t ns;
-    if (is_word(line, "batch")) {
-        KAP_TRY(end_batch(f, err));
-        return begin_batch(f, line, err);
+    if (is_directive(line, "batch")) {
+        KAP_TRY(end_response(f, err));
+        return begin_response(f, line, err);
     }
-    if (!is_word(line, "advance"))
-        return feed_line(f, line, err);
+    if (!is_directive(line, "advance"))
+        return feed_point_line(f, line, err);
     KAP_TRY(end_series(f, err));
-    (void)word(&line);
+    (void)take_word(&line);
     KAP_TRY(kap_duration_parse_influx(line, &ns, err));
-    kap_runner_advance(f->rig, kap_runner_now(f->rig) + ns);
-    return kap_runner_check(f->rig, err);
+    kap_runner_advance(f->runner, kap_runner_now(f->runner) + ns);
+    return kap_runner_check(f->runner, err);
 }
 
-static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
+static enum kap_status feed_text(struct feeder *f, struct kap_error *err)
 {
     struct kap_str line;
     f->rest = f->c->data;
     while (next_line(&f->rest, &line))
         if (feed_text_line(f, line, err) != KAP_OK)
             return kap_wrap(err, "data: \"%.*s\"", (int)KAP_MIN(line.n, 200), line.p);
-    return end_batch(f, err);
+    return end_response(f, err);
 }
 
 /* --- recordings --- */
 
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
-    const struct feeding *f = ctx;
-    kap_runner_come_to(f->rig, clock_ns);
-    kap_runner_point(f->rig, NULL, p);
-    return kap_runner_check(f->rig, err);
+    const struct feeder *f = ctx;
+    kap_runner_advance_if_later(f->runner, clock_ns);
+    kap_runner_point(f->runner, NULL, p);
+    return kap_runner_check(f->runner, err);
 }
 
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
-    const struct feeding *f = ctx;
-    kap_runner_come_to(f->rig, b->time_ns);
-    kap_runner_block(f->rig, f->recorded[query]->name, b);
-    return kap_runner_check(f->rig, err);
+    const struct feeder *f = ctx;
+    kap_runner_advance_if_later(f->runner, b->time_ns);
+    kap_runner_block(f->runner, f->recording_order[query]->name, b);
+    return kap_runner_check(f->runner, err);
 }
 
-static enum kap_status feed_batches(struct feeding *f, struct kap_error *err)
+static enum kap_status feed_batches(struct feeder *f, struct kap_error *err)
 {
     struct kap_brpl_reader *r;
     KAP_TRY(kap_brpl_open(f->c->recording, &r, err));
-    const enum kap_status st = kap_brpl_queries(r) == f->nqueries
+    const enum kap_status st = kap_brpl_query_count(r) == f->nqueries
                                    ? kap_brpl_each(r, feed_block, f, err)
                                    : kap_fail(err, KAP_EINVAL, "the recording is of %zu queries, the task has %zu",
-                                              kap_brpl_queries(r), f->nqueries);
+                                              kap_brpl_query_count(r), f->nqueries);
     kap_brpl_close(r);
     return st;
 }
 
-static bool is_of_stream(const char *recording)
+static bool is_stream_recording(const char *recording)
 {
     return kap_str_has_suffix(kap_str(recording), KAP_STR(".srpl"));
 }
 
-static enum kap_status feed_recording(struct feeding *f, struct kap_error *err)
+static enum kap_status feed_recording(struct feeder *f, struct kap_error *err)
 {
     const bool batch = f->nqueries > 0;
-    if (batch == is_of_stream(f->c->recording))
+    if (batch == is_stream_recording(f->c->recording))
         return kap_fail(err, KAP_EINVAL, "a %s task takes recordings *%s", batch ? "batch" : "stream",
                         batch ? ".brpl" : ".srpl");
     return batch ? feed_batches(f, err) : kap_srpl_each(f->c->recording, feed_point, f, err);
@@ -280,44 +280,46 @@ static enum kap_status feed_recording(struct feeding *f, struct kap_error *err)
 
 /* --- the whole --- */
 
-enum kap_status kap_task_test_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err)
+enum kap_status kap_task_test_find_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err)
 {
-    const struct feeding f = { .c = c };
+    const struct feeder f = { .c = c };
     struct kap_str rest = c->data, line;
     *ret_ns = c->start_ns;
     if (c->has_start)
         return KAP_OK;
     if (c->recording)
-        return is_of_stream(c->recording) ? kap_srpl_start(c->recording, ret_ns, err)
-                                          : kap_brpl_start(c->recording, ret_ns, err);
+        return is_stream_recording(c->recording) ? kap_srpl_read_start_time(c->recording, ret_ns, err)
+                                                 : kap_brpl_read_start_time(c->recording, ret_ns, err);
     while (next_line(&rest, &line)) {
         int64_t ns;
         struct kap_str before, words = line;
-        if (is_word(line, "advance"))
+        if (is_directive(line, "advance"))
             return KAP_OK;
-        (void)word(&words);
-        const struct kap_str time = is_word(line, "batch") ? word(&words) : KAP_STR("");
+        (void)take_word(&words);
+        const struct kap_str time = is_directive(line, "batch") ? take_word(&words) : KAP_STR("");
         const char *space = memrchr(line.p, ' ', line.n);
         if ((space && space[1] == '+') || (time.n && time.p[0] == '+'))
             return KAP_OK;
         if (time.n && read_time(&f, time, &ns, NULL) == KAP_OK)
             *ret_ns = ns;
         else if (!time.n && split_time(&f, line, &before, &ns))
-            *ret_ns = clock_at(&(struct feeding){ .c = c, .start_ns = ns, .rest = rest }, ns);
+            *ret_ns = get_clock_time(&(struct feeder){ .c = c, .start_ns = ns, .rest = rest }, ns);
         return KAP_OK;
     }
     return KAP_OK;
 }
 
 enum kap_status kap_task_test_feed(const struct kap_task_test_case *c, const struct kap_graph *graph,
-                                   struct kap_runner *rig, int64_t start_ns, struct kap_error *err)
+                                   struct kap_runner *runner, int64_t start_ns, struct kap_error *err)
 {
     const char **queries = KAP_ARRAY(const char *, graph->n + 1);
     size_t n;
-    KAP_AUTO_FREE const struct kap_graph_node **recorded = kap_batch_source_nodes(graph, &n);
-    struct feeding f = { .c = c, .rig = rig, .start_ns = start_ns, .queries = queries, .recorded = recorded };
+    KAP_AUTO_FREE const struct kap_graph_node **recorded = kap_batch_source_list_nodes(graph, &n);
+    struct feeder f = {
+        .c = c, .runner = runner, .start_ns = start_ns, .queries = queries, .recording_order = recorded
+    };
     for (size_t i = 0; i < graph->n; i++)
-        if (kap_batch_source_is(graph->nodes[i]))
+        if (kap_batch_source_is_query_node(graph->nodes[i]))
             queries[f.nqueries++] = graph->nodes[i]->name;
     enum kap_status st = feed_text(&f, err);
     if (st == KAP_OK && c->recording) {
@@ -326,8 +328,8 @@ enum kap_status kap_task_test_feed(const struct kap_task_test_case *c, const str
             kap_wrap(err, "%s", c->recording);
     }
     if (st == KAP_OK && c->advance_ns) {
-        kap_runner_advance(rig, kap_runner_now(rig) + c->advance_ns);
-        st = kap_runner_check(rig, err);
+        kap_runner_advance(runner, kap_runner_now(runner) + c->advance_ns);
+        st = kap_runner_check(runner, err);
     }
     kap_buf_done(&f.lines);
     kap_free((void *)queries);

@@ -11,7 +11,7 @@ static struct kap_str trim_end(struct kap_str s)
 }
 
 /* Empty lines at the end do not count. */
-static struct kap_lines split(struct kap_str text)
+static struct kap_lines split_lines(struct kap_str text)
 {
     struct kap_lines l = kap_lines_of(text);
     for (size_t i = 0; i < l.n; i++)
@@ -21,9 +21,9 @@ static struct kap_lines split(struct kap_str text)
     return l;
 }
 
-bool kap_task_test_same(struct kap_str want, struct kap_str got)
+bool kap_task_test_is_same(struct kap_str want, struct kap_str got)
 {
-    struct kap_lines a = split(want), b = split(got);
+    struct kap_lines a = split_lines(want), b = split_lines(got);
     bool same = a.n == b.n;
     for (size_t i = 0; same && i < a.n; i++)
         same = kap_str_eq(a.v[i], b.v[i]);
@@ -34,17 +34,17 @@ bool kap_task_test_same(struct kap_str want, struct kap_str got)
 
 void kap_task_test_diff(struct kap_str want, struct kap_str got, bool color, struct kap_buf *out)
 {
-    struct kap_lines a = split(want), b = split(got);
+    struct kap_lines a = split_lines(want), b = split_lines(got);
     struct kap_diff d = kap_diff(&a, &b, 3);
     for (size_t i = 0; i < d.n; i++) {
         const char sign = d.v[i].sign;
-        const char *paint = sign == '-' ? "\x1b[31m" : sign == '+' ? "\x1b[32m" : "";
-        const bool painted = color && *paint;
+        const char *color_code = sign == '-' ? "\x1b[31m" : sign == '+' ? "\x1b[32m" : "";
+        const bool is_colored = color && *color_code;
         if (sign == '@')
             kap_buf_adds(out, "        ..\n");
         else
-            kap_buf_addf(out, "      %s%c %.*s%s\n", painted ? paint : "", sign, KAP_STR_ARG(d.v[i].text),
-                         painted ? "\x1b[0m" : "");
+            kap_buf_addf(out, "      %s%c %.*s%s\n", is_colored ? color_code : "", sign, KAP_STR_ARG(d.v[i].text),
+                         is_colored ? "\x1b[0m" : "");
     }
     kap_free(d.v);
     kap_free(a.v);

@@ -44,7 +44,7 @@ struct kap_task_test_case {
     struct kap_str data;   /* lines */
     const char *recording; /* path; NULL: none */
     const char *db, *rp;
-    unsigned with;         /* of enum kap_task_test_with */
+    unsigned alerts_with;  /* of enum kap_task_test_with */
     const json_t *answers; /* URL: body; NULL: none */
     struct kap_task_test_expectation *expect;
     size_t nexpect;
@@ -85,18 +85,18 @@ void kap_task_test_outputs_done(struct kap_task_test_outputs *o);
 
 struct kap_runner;
 /* Where the clock starts: `start`, or the first time in the data. */
-enum kap_status kap_task_test_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err);
+enum kap_status kap_task_test_find_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err);
 enum kap_status kap_task_test_feed(const struct kap_task_test_case *c, const struct kap_graph *graph,
-                                   struct kap_runner *rig, int64_t start_ns, struct kap_error *err);
+                                   struct kap_runner *runner, int64_t start_ns, struct kap_error *err);
 
 /* --- showing (diff.c, update.c) --- */
 
-bool kap_task_test_same(struct kap_str want, struct kap_str got); /* but for blanks at the ends of lines */
+bool kap_task_test_is_same(struct kap_str want, struct kap_str got); /* but for blanks at the ends of lines */
 /* Lines that were wanted with "-", that came with "+", and what is around them. */
 void kap_task_test_diff(struct kap_str want, struct kap_str got, bool color, struct kap_buf *out);
 
 struct kap_task_test_edit { /* the text of one expectation */
-    size_t number;          /* of the case, from 0 */
+    size_t case_index;      /* of the case, from 0 */
     enum kap_task_test_kind kind;
     struct kap_str key, text;
 };
@@ -104,6 +104,6 @@ struct kap_task_test_edit { /* the text of one expectation */
 enum kap_status kap_task_test_update(struct kap_str file, const struct kap_task_test_edit *edits, size_t n,
                                      struct kap_buf *out, struct kap_error *err);
 /* One expectation as YAML, below a key in `column`. */
-void kap_task_test_block(struct kap_str text, size_t column, struct kap_buf *out);
+void kap_task_test_write_block(struct kap_str text, size_t column, struct kap_buf *out);
 
 #endif

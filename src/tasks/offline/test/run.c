@@ -18,15 +18,15 @@ struct run {
     struct kap_topics *topics; /* for inhibition */
     struct kap_task_test_outputs *out;
     struct kap_services services;
-    struct kap_runner *rig;
+    struct kap_runner *runner;
     struct kap_field *fields; /* sorted */
     size_t cap;
 };
 
 /* --- outputs --- */
 
-static struct kap_task_test_output *output_of(struct kap_task_test_outputs *o, enum kap_task_test_kind kind,
-                                              struct kap_str key)
+static struct kap_task_test_output *find_or_add_output(struct kap_task_test_outputs *o, enum kap_task_test_kind kind,
+                                                       struct kap_str key)
 {
     for (size_t i = 0; i < o->n; i++)
         if (o->v[i].kind == kind && kap_str_eq(o->v[i].key, key))
@@ -36,9 +36,9 @@ static struct kap_task_test_output *output_of(struct kap_task_test_outputs *o, e
     return &o->v[o->n++];
 }
 
-static struct kap_buf *text_of(struct run *r, enum kap_task_test_kind kind, struct kap_str key)
+static struct kap_buf *get_output_text(struct run *r, enum kap_task_test_kind kind, struct kap_str key)
 {
-    return &output_of(r->out, kind, key)->text;
+    return &find_or_add_output(r->out, kind, key)->text;
 }
 
 void kap_task_test_outputs_done(struct kap_task_test_outputs *o)
@@ -51,7 +51,7 @@ void kap_task_test_outputs_done(struct kap_task_test_outputs *o)
 }
 
 /* On one line, and such that YAML can hold it. */
-static void add_plain(struct kap_buf *b, struct kap_str s)
+static void add_escaped(struct kap_buf *b, struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
         const unsigned char c = (unsigned char)s.p[i];
@@ -70,7 +70,7 @@ static void add_lines(struct kap_buf *b, const char *indent, struct kap_str s)
         const char *end = memchr(s.p, '\n', s.n);
         const size_t n = end ? (size_t)(end - s.p) : s.n;
         kap_buf_adds(b, indent);
-        add_plain(b, kap_strn(s.p, n));
+        add_escaped(b, kap_strn(s.p, n));
         kap_buf_addc(b, '\n');
         s = kap_strn(s.p + n + (end != NULL), s.n - n - (end != NULL));
     }
@@ -78,7 +78,7 @@ static void add_lines(struct kap_buf *b, const char *indent, struct kap_str s)
 
 /* --- points --- */
 
-static int by_key(const void *a, const void *b)
+static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
@@ -92,13 +92,13 @@ static void add_point(struct run *r, const char *indent, const struct kap_point 
     for (uint32_t i = 0; i < p->nfields; i++)
         r->fields[i] = p->fields[i];
     if (p->nfields > 1)
-        qsort(r->fields, p->nfields, sizeof *r->fields, by_key);
+        qsort(r->fields, p->nfields, sizeof *r->fields, compare_field_keys);
     sorted.fields = r->fields;
     kap_line_write(&line, &sorted, 1);
     const char *space = line.n ? memrchr(line.p, ' ', line.n) : NULL;
     kap_buf_adds(b, indent);
     if (space)
-        add_plain(b, kap_strn(line.p, (size_t)(space - line.p)));
+        add_escaped(b, kap_strn(line.p, (size_t)(space - line.p)));
     else
         kap_buf_addf(b, "%s (no fields)", p->name->s);
     kap_buf_addc(b, ' ');
@@ -106,67 +106,67 @@ static void add_point(struct run *r, const char *indent, const struct kap_point 
     kap_buf_addc(b, '\n');
 }
 
-struct watched { /* a node whose points are wanted */
+struct watched_node { /* a node whose points are wanted */
     struct run *r;
     struct kap_str node;
 };
 
 static void on_point(void *ctx, const struct kap_point *p)
 {
-    const struct watched *w = ctx;
-    add_point(w->r, "", p, text_of(w->r, KAP_TASK_TEST_POINTS, w->node));
+    const struct watched_node *w = ctx;
+    add_point(w->r, "", p, get_output_text(w->r, KAP_TASK_TEST_POINTS, w->node));
 }
 
-static void on_begin(void *ctx, const struct kap_batch_begin *begin)
+static void on_batch_begin(void *ctx, const struct kap_batch_begin *begin)
 {
-    const struct watched *w = ctx;
-    struct kap_buf *b = text_of(w->r, KAP_TASK_TEST_POINTS, w->node);
+    const struct watched_node *w = ctx;
+    struct kap_buf *b = get_output_text(w->r, KAP_TASK_TEST_POINTS, w->node);
     kap_buf_adds(b, "batch ");
     kap_time_rfc3339nano(b, begin->time_ns);
     kap_buf_addf(b, " %s", begin->name->s);
     const struct kap_tags *tags = begin->group->tags;
     for (uint32_t i = 0; i < tags->n; i++) {
         kap_buf_addf(b, ",%s=", tags->v[i].key->s);
-        add_plain(b, tags->v[i].val);
+        add_escaped(b, tags->v[i].val);
     }
     kap_buf_addc(b, '\n');
 }
 
 static void on_batch_point(void *ctx, const struct kap_point *p)
 {
-    const struct watched *w = ctx;
-    add_point(w->r, "  ", p, text_of(w->r, KAP_TASK_TEST_POINTS, w->node));
+    const struct watched_node *w = ctx;
+    add_point(w->r, "  ", p, get_output_text(w->r, KAP_TASK_TEST_POINTS, w->node));
 }
 
-static enum kap_status watch(struct run *r, struct kap_str node, struct kap_error *err)
+static enum kap_status watch_node(struct run *r, struct kap_str node, struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(node.p, node.n);
-    if (!kap_runner_node(r->rig, name))
+    if (!kap_runner_node(r->runner, name))
         return kap_fail(err, KAP_EINVAL, "expect: points: there is no node %s", name);
-    struct watched *w = KAP_ARENA_NEW(r->out->arena, struct watched);
-    *w = (struct watched){ r, node };
+    struct watched_node *w = KAP_ARENA_NEW(r->out->arena, struct watched_node);
+    *w = (struct watched_node){ r, node };
     const struct kap_capture capture = {
-        .ctx = w, .point = on_point, .begin = on_begin, .batch_point = on_batch_point
+        .ctx = w, .point = on_point, .begin = on_batch_begin, .batch_point = on_batch_point
     };
-    kap_runner_capture(r->rig, name, &capture);
+    kap_runner_capture(r->runner, name, &capture);
     return KAP_OK;
 }
 
 /* What is asked for, and of the rest what leaves the graph's ends. */
-static enum kap_status watch_all(struct run *r, struct kap_error *err)
+static enum kap_status watch_expected_nodes(struct run *r, struct kap_error *err)
 {
     for (size_t i = 0; i < r->c->nexpect; i++)
         if (r->c->expect[i].kind == KAP_TASK_TEST_POINTS)
-            KAP_TRY(watch(r, r->c->expect[i].key, err));
+            KAP_TRY(watch_node(r, r->c->expect[i].key, err));
     return KAP_OK;
 }
 
 /* --- alerts --- */
 
-static void add_more(struct kap_buf *b, const char *name, struct kap_str text)
+static void add_alert_property(struct kap_buf *b, const char *name, struct kap_str text)
 {
     kap_buf_addf(b, "  %s: ", name);
-    add_plain(b, text);
+    add_escaped(b, text);
     kap_buf_addc(b, '\n');
 }
 
@@ -176,22 +176,22 @@ static void add_data(struct kap_buf *b, const struct kap_event *ev)
     struct kap_json j;
     kap_json_init(&j, &text, false);
     kap_event_data_json(ev, &j);
-    add_more(b, "data", kap_buf_str(&text));
+    add_alert_property(b, "data", kap_buf_str(&text));
 }
 
 /* Every alert node has a topic of its own, as if all had handlers: also one that a script forgot them for. */
-static size_t all_have_handlers(void *ctx, const struct kap_graph_node *node, bool *changes_only)
+static size_t count_global_handlers(void *ctx, const struct kap_graph_node *node, bool *changes_only)
 {
     return 1;
 }
 
 /* The output has the levels that the node has seen, so the table gets a copy of the event. */
-static bool is_held(struct run *r, struct kap_event *ev)
+static bool apply_and_check_inhibited(struct run *r, struct kap_event *ev)
 {
     struct kap_event *copy = kap_event_derive(ev, ev->topic);
     struct kap_decision decision = { 0 };
     kap_topics_apply(r->topics, copy, 0, &decision);
-    const bool is_inhibited = decision.is_held;
+    const bool is_inhibited = decision.is_muted;
     kap_decision_done(&decision);
     kap_event_unref(copy);
     return is_inhibited;
@@ -201,34 +201,34 @@ static bool is_held(struct run *r, struct kap_event *ev)
 static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct run *r = ctx;
-    if (is_held(r, ev) || ev->quiet)
+    if (apply_and_check_inhibited(r, ev) || ev->is_quiet)
         return;
-    struct kap_buf *b = text_of(r, KAP_TASK_TEST_ALERTS, KAP_STR(""));
+    struct kap_buf *b = get_output_text(r, KAP_TASK_TEST_ALERTS, KAP_STR(""));
     if (ev->origin) {
-        if (r->c->with & KAP_TASK_TEST_TOPIC)
-            add_more(b, "topic", ev->topic);
+        if (r->c->alerts_with & KAP_TASK_TEST_TOPIC)
+            add_alert_property(b, "topic", ev->topic);
         return;
     }
     kap_time_rfc3339nano(b, ev->time_ns);
     kap_buf_addf(b, " %s ", kap_level_name(ev->level));
-    add_plain(b, ev->id);
+    add_escaped(b, ev->id);
     kap_buf_adds(b, ": ");
-    add_plain(b, ev->message);
+    add_escaped(b, ev->message);
     kap_buf_addc(b, '\n');
-    if (r->c->with & KAP_TASK_TEST_NODE)
-        add_more(b, "node", ev->node);
-    if (r->c->with & KAP_TASK_TEST_PREVIOUS)
-        add_more(b, "previous", kap_str(kap_level_name(ev->previous)));
-    if (r->c->with & KAP_TASK_TEST_DURATION) {
+    if (r->c->alerts_with & KAP_TASK_TEST_NODE)
+        add_alert_property(b, "node", ev->node);
+    if (r->c->alerts_with & KAP_TASK_TEST_PREVIOUS)
+        add_alert_property(b, "previous", kap_str(kap_level_name(ev->previous)));
+    if (r->c->alerts_with & KAP_TASK_TEST_DURATION) {
         KAP_AUTO_BUF struct kap_buf d = { 0 };
         kap_duration_format_go(&d, ev->duration_ns);
-        add_more(b, "duration", kap_buf_str(&d));
+        add_alert_property(b, "duration", kap_buf_str(&d));
     }
-    if (r->c->with & KAP_TASK_TEST_DETAILS) {
+    if (r->c->alerts_with & KAP_TASK_TEST_DETAILS) {
         KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-        add_more(b, "details", kap_event_details(ev, arena));
+        add_alert_property(b, "details", kap_event_get_details(ev, arena));
     }
-    if (r->c->with & KAP_TASK_TEST_DATA)
+    if (r->c->alerts_with & KAP_TASK_TEST_DATA)
         add_data(b, ev);
 }
 
@@ -253,14 +253,14 @@ static void add_series(struct kap_buf *b, json_t *series)
     json_array_foreach(json_object_get(series, "values"), i, row)
     {
         const json_t *time = NULL;
-        const char *key, *between = " ";
+        const char *key, *separator = " ";
         json_t *tag;
         const char *name = json_string_value(json_object_get(series, "name"));
-        add_plain(b, kap_str(name ? name : ""));
+        add_escaped(b, kap_str(name ? name : ""));
         json_object_foreach(json_object_get(series, "tags"), key, tag)
         {
             kap_buf_addf(b, ",%s=", key);
-            add_plain(b, kap_str(json_string_value(tag)));
+            add_escaped(b, kap_str(json_string_value(tag)));
         }
         json_array_foreach(row, k, v)
         {
@@ -269,9 +269,9 @@ static void add_series(struct kap_buf *b, json_t *series)
                 time = v;
                 continue;
             }
-            kap_buf_addf(b, "%s%s=", between, column ? column : "");
+            kap_buf_addf(b, "%s%s=", separator, column ? column : "");
             add_json(b, v);
-            between = ",";
+            separator = ",";
         }
         if (time)
             kap_buf_addf(b, " %s", json_string_value(time));
@@ -282,7 +282,7 @@ static void add_series(struct kap_buf *b, json_t *series)
 static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
     struct run *r = ctx;
-    struct kap_buf *b = text_of(r, KAP_TASK_TEST_HTTP_OUT, endpoint);
+    struct kap_buf *b = get_output_text(r, KAP_TASK_TEST_HTTP_OUT, endpoint);
     json_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
     size_t i;
     json_t *series;
@@ -295,7 +295,7 @@ static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, 
 
 static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
 {
-    struct kap_buf *b = text_of(ctx, KAP_TASK_TEST_WRITES, KAP_STR(""));
+    struct kap_buf *b = get_output_text(ctx, KAP_TASK_TEST_WRITES, KAP_STR(""));
     kap_buf_addf(b, "%.*s%s%.*s.%.*s:\n", KAP_STR_ARG(w->cluster), w->cluster.n ? "/" : "", KAP_STR_ARG(w->db),
                  KAP_STR_ARG(w->rp));
     add_lines(b, "  ", w->lines);
@@ -305,20 +305,20 @@ static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, s
 static void on_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     struct run *r = ctx;
-    struct kap_buf *b = text_of(r, KAP_TASK_TEST_HTTP, KAP_STR(""));
+    struct kap_buf *b = get_output_text(r, KAP_TASK_TEST_HTTP, KAP_STR(""));
     kap_buf_addf(b, "%s ", req->method);
-    add_plain(b, req->url);
+    add_escaped(b, req->url);
     kap_buf_addc(b, '\n');
     add_lines(b, "  ", req->body);
     KAP_AUTO_FREE char *url = kap_strndup(req->url.p, req->url.n);
-    const char *answer = json_string_value(json_object_get(r->c->answers, url));
-    *ret = (struct kap_http_reply){ .status = 200, .body = kap_str(answer ? answer : "") };
+    const char *body = json_string_value(json_object_get(r->c->answers, url));
+    *ret = (struct kap_http_reply){ .status = 200, .body = kap_str(body ? body : "") };
 }
 
 static enum kap_status on_loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
                                    struct kap_error *err)
 {
-    kap_runner_loop(((const struct run *)ctx)->rig, p);
+    kap_runner_queue_loopback(((const struct run *)ctx)->runner, p);
     return KAP_OK;
 }
 
@@ -329,9 +329,9 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (level != KAP_LOG_ERROR)
         return;
-    struct kap_buf *b = text_of(ctx, KAP_TASK_TEST_ERRORS, KAP_STR(""));
+    struct kap_buf *b = get_output_text(ctx, KAP_TASK_TEST_ERRORS, KAP_STR(""));
     kap_runner_error_text(msg, kvs, &text);
-    add_plain(b, kap_buf_str(&text));
+    add_escaped(b, kap_buf_str(&text));
     kap_buf_addc(b, '\n');
 }
 
@@ -344,24 +344,24 @@ static void set_services(struct run *r)
     r->services.hostname = KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
     r->services.alert_collect = on_alert;
-    r->services.alert_globals = all_have_handlers;
+    r->services.alert_globals = count_global_handlers;
     r->services.publish = on_publish;
     r->services.influxdb_write = on_write;
     r->services.http = on_http;
     r->services.loopback = on_loopback;
 }
 
-static enum kap_status play(struct run *r, struct kap_error *err)
+static enum kap_status run_task(struct run *r, struct kap_error *err)
 {
     int64_t start_ns;
-    KAP_TRY(kap_task_test_start(r->c, &start_ns, err));
+    KAP_TRY(kap_task_test_find_start(r->c, &start_ns, err));
     const struct kap_runner_options o = { .services = &r->services, .now_ns = start_ns };
-    if (kap_runner_new(r->graph, &o, &r->rig, err) != KAP_OK)
+    if (kap_runner_new(r->graph, &o, &r->runner, err) != KAP_OK)
         return kap_wrap(err, "the task cannot start");
-    KAP_TRY(watch_all(r, err));
-    KAP_TRY(kap_task_test_feed(r->c, r->graph, r->rig, start_ns, err));
-    kap_runner_finish(r->rig);
-    return kap_runner_check(r->rig, err);
+    KAP_TRY(watch_expected_nodes(r, err));
+    KAP_TRY(kap_task_test_feed(r->c, r->graph, r->runner, start_ns, err));
+    kap_runner_finish(r->runner);
+    return kap_runner_check(r->runner, err);
 }
 
 enum kap_status kap_task_test_run(const struct kap_task_test_case *c, struct kap_graph *graph,
@@ -370,11 +370,11 @@ enum kap_status kap_task_test_run(const struct kap_task_test_case *c, struct kap
     struct run r = { .c = c, .graph = graph, .out = ret, .topics = kap_topics_new(&(struct kap_topics_options){ 0 }) };
     *ret = (struct kap_task_test_outputs){ .arena = kap_arena_new() };
     for (size_t i = 0; i < c->nexpect; i++)
-        (void)output_of(ret, c->expect[i].kind, c->expect[i].key);
+        (void)find_or_add_output(ret, c->expect[i].kind, c->expect[i].key);
     set_services(&r);
     const int handle = kap_log_subscribe(on_log, &r);
-    const enum kap_status st = play(&r, err);
-    kap_runner_free(r.rig);
+    const enum kap_status st = run_task(&r, err);
+    kap_runner_free(r.runner);
     kap_log_unsubscribe(handle);
     kap_topics_free(r.topics);
     kap_free(r.fields);

@@ -28,34 +28,34 @@ bool kap_task_test_kind_has_keys(enum kap_task_test_kind kind)
 
 /* --- files --- */
 
-struct reading {
-    struct kap_task_test_spec *s;
+struct spec_reader {
+    struct kap_task_test_spec *spec;
     const struct kap_registry *registry;
     const char *path;
     struct kap_buf *out;
 };
 
 /* A path in the file is seen from the folder of the file that names it. */
-static const char *beside(const struct reading *r, const char *file, struct kap_str name)
+static const char *resolve_path(const struct spec_reader *r, const char *file, struct kap_str name)
 {
     const char *slash = strrchr(file, '/');
     if (slash && name.n && name.p[0] != '/')
-        return kap_arena_printf(r->s->arena, "%.*s/%.*s", (int)(slash - file), file, KAP_STR_ARG(name));
-    return kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(name));
+        return kap_arena_printf(r->spec->arena, "%.*s/%.*s", (int)(slash - file), file, KAP_STR_ARG(name));
+    return kap_arena_printf(r->spec->arena, "%.*s", KAP_STR_ARG(name));
 }
 
 typedef enum kap_status (*read_fn)(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
 
-static enum kap_status read_text(const struct reading *r, read_fn read, const char *path, struct kap_str *ret,
+static enum kap_status read_text(const struct spec_reader *r, read_fn read, const char *path, struct kap_str *ret,
                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(read(path, KAP_TASK_TEST_FILE_BYTES, &text, err));
-    *ret = kap_arena_str(r->s->arena, kap_buf_str(&text));
+    *ret = kap_arena_str(r->spec->arena, kap_buf_str(&text));
     return KAP_OK;
 }
 
-static enum kap_status read_tree(const char *path, struct kap_buf *text, json_t **ret, struct kap_error *err)
+static enum kap_status read_yaml(const char *path, struct kap_buf *text, json_t **ret, struct kap_error *err)
 {
     KAP_TRY(kap_text_read_file(path, KAP_TASK_TEST_FILE_BYTES, text, err));
     if (kap_yaml_read(kap_buf_str(text), NULL, ret, err) != KAP_OK)
@@ -149,8 +149,8 @@ static enum kap_status read_expect(struct kap_task_test_case *c, const char *whe
     return KAP_OK;
 }
 
-static enum kap_status read_with(struct kap_task_test_case *c, const char *where, const json_t *list,
-                                 struct kap_error *err)
+static enum kap_status read_alerts_with(struct kap_task_test_case *c, const char *where, const json_t *list,
+                                        struct kap_error *err)
 {
     static const char *const names[] = { "details", "duration", "node", "topic", "previous", "data" };
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -161,15 +161,15 @@ static enum kap_status read_with(struct kap_task_test_case *c, const char *where
         if (!name || k == KAP_COUNT(names))
             return kap_fail(err, KAP_EINVAL, "%s: alerts-with knows details, duration, node, topic, previous and data",
                             where);
-        c->with |= 1U << k;
+        c->alerts_with |= 1U << k;
     }
     if (list && !json_is_array(list) && !json_is_null(list))
         return kap_fail(err, KAP_EINVAL, "%s: alerts-with must be a list", where);
     return KAP_OK;
 }
 
-static enum kap_status read_source(const struct reading *r, struct kap_task_test_case *c, const char *where,
-                                   const json_t *json, struct kap_error *err)
+static enum kap_status read_input(const struct spec_reader *r, struct kap_task_test_case *c, const char *where,
+                                  const json_t *json, struct kap_error *err)
 {
     struct kap_str file = { 0 }, recording = { 0 }, database = { 0 }, policy = { 0 };
     KAP_TRY(get_text(json, where, "data", &c->data, err));
@@ -180,26 +180,26 @@ static enum kap_status read_source(const struct reading *r, struct kap_task_test
     if ((c->data.n > 0) + (file.n > 0) + (recording.n > 0) > 1)
         return kap_fail(err, KAP_EINVAL, "%s: give one of data, file and recording", where);
     if (file.n)
-        KAP_TRY(read_text(r, kap_data_read_file, beside(r, r->path, file), &c->data, err));
+        KAP_TRY(read_text(r, kap_data_read_file, resolve_path(r, r->path, file), &c->data, err));
     if (recording.n)
-        c->recording = beside(r, r->path, recording);
+        c->recording = resolve_path(r, r->path, recording);
     if (database.n)
-        c->db = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(database));
+        c->db = kap_arena_printf(r->spec->arena, "%.*s", KAP_STR_ARG(database));
     if (policy.n)
-        c->rp = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(policy));
+        c->rp = kap_arena_printf(r->spec->arena, "%.*s", KAP_STR_ARG(policy));
     return KAP_OK;
 }
 
-static enum kap_status read_case(const struct reading *r, struct kap_task_test_case *c, size_t number,
+static enum kap_status read_case(const struct spec_reader *r, struct kap_task_test_case *c, size_t index,
                                  const json_t *json, struct kap_error *err)
 {
     static const char *const keys[] = {
         "name",      "start",   "data",    "file",        "recording", "database", "retention-policy",
         "precision", "advance", "answers", "alerts-with", "expect"
     };
-    const char *where = kap_arena_printf(r->s->arena, "%s: case %zu", r->path, number + 1);
+    const char *where = kap_arena_printf(r->spec->arena, "%s: case %zu", r->path, index + 1);
     struct kap_str start = { 0 }, precision = KAP_STR("n");
-    c->name = kap_str(kap_arena_printf(r->s->arena, "case %zu", number + 1));
+    c->name = kap_str(kap_arena_printf(r->spec->arena, "case %zu", index + 1));
     if (!json_is_object(json))
         return kap_fail(err, KAP_EINVAL, "%s must have keys", where);
     KAP_TRY(check_keys(json, where, keys, KAP_COUNT(keys), err));
@@ -207,8 +207,8 @@ static enum kap_status read_case(const struct reading *r, struct kap_task_test_c
     KAP_TRY(get_text(json, where, "start", &start, err));
     KAP_TRY(get_text(json, where, "precision", &precision, err));
     KAP_TRY(get_duration(json, where, "advance", &c->advance_ns, err));
-    KAP_TRY(read_source(r, c, where, json, err));
-    KAP_TRY(read_with(c, where, json_object_get(json, "alerts-with"), err));
+    KAP_TRY(read_input(r, c, where, json, err));
+    KAP_TRY(read_alerts_with(c, where, json_object_get(json, "alerts-with"), err));
     c->unit_ns = kap_line_precision(precision);
     if (c->unit_ns == 0)
         return kap_fail(err, KAP_EINVAL, "%s: precision must be n, u, ms, s, m or h", where);
@@ -228,16 +228,16 @@ struct task {
     struct kap_tick_vars vars;
 };
 
-static enum kap_status read_vars(const struct reading *r, const char *file, const json_t *v, struct task *t,
+static enum kap_status read_vars(const struct spec_reader *r, const char *file, const json_t *v, struct task *t,
                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     json_t *tree = NULL;
     if (v == NULL || json_is_null(v))
         return KAP_OK;
-    const char *path = json_is_string(v) ? beside(r, file, kap_str(json_string_value(v))) : file;
+    const char *path = json_is_string(v) ? resolve_path(r, file, kap_str(json_string_value(v))) : file;
     if (json_is_string(v))
-        KAP_TRY(read_tree(path, &text, &tree, err));
+        KAP_TRY(read_yaml(path, &text, &tree, err));
     const enum kap_status st = kap_tick_vars_from_json(tree ? tree : v, &t->vars, err);
     json_decref(tree);
     if (st != KAP_OK)
@@ -245,14 +245,14 @@ static enum kap_status read_vars(const struct reading *r, const char *file, cons
     return st;
 }
 
-static enum kap_status set_script(const struct reading *r, const char *path, struct task *t, struct kap_error *err)
+static enum kap_status load_script(const struct spec_reader *r, const char *path, struct task *t, struct kap_error *err)
 {
     t->script_path = path;
     return read_text(r, kap_text_read_file, path, &t->script, err);
 }
 
 /* "telegraf.autogen" of the first of a list, which has texts or {db: .., rp: ..}. */
-static void first_dbrp(const struct reading *r, const json_t *list, struct task *t)
+static void read_first_dbrp(const struct spec_reader *r, const json_t *list, struct task *t)
 {
     const json_t *first = json_array_get(list, 0);
     const char *db = json_string_value(json_object_get(first, "db")),
@@ -260,38 +260,39 @@ static void first_dbrp(const struct reading *r, const json_t *list, struct task 
     if (json_is_string(first))
         t->dbrp = kap_str(json_string_value(first));
     else if (db && rp)
-        t->dbrp = kap_str(kap_arena_printf(r->s->arena, "%s.%s", db, rp));
+        t->dbrp = kap_str(kap_arena_printf(r->spec->arena, "%s.%s", db, rp));
 }
 
 /* A definition as the load directory has it: its template is in the folder beside. */
-static enum kap_status read_task_file(const struct reading *r, const char *path, struct task *t, struct kap_error *err)
+static enum kap_status read_task_file(const struct spec_reader *r, const char *path, struct task *t,
+                                      struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     json_t *tree;
-    KAP_TRY(read_tree(path, &text, &tree, err));
+    KAP_TRY(read_yaml(path, &text, &tree, err));
     struct kap_str template = { 0 }, script = { 0 };
     enum kap_status st = get_text(tree, path, "template-id", &template, err);
     if (st == KAP_OK)
         st = get_text(tree, path, "script", &script, err);
     if (st == KAP_OK && template.n) {
         const struct kap_str name = kap_str(
-            kap_arena_printf(r->s->arena, "../templates/%.*s.tick", KAP_STR_ARG(template)));
-        st = set_script(r, beside(r, path, name), t, err);
+            kap_arena_printf(r->spec->arena, "../templates/%.*s.tick", KAP_STR_ARG(template)));
+        st = load_script(r, resolve_path(r, path, name), t, err);
     } else if (st == KAP_OK) {
         t->script_path = path;
-        t->script = kap_arena_str(r->s->arena, script);
+        t->script = kap_arena_str(r->spec->arena, script);
     }
-    first_dbrp(r, json_object_get(tree, "dbrps"), t);
-    t->dbrp = kap_arena_str(r->s->arena, t->dbrp);
+    read_first_dbrp(r, json_object_get(tree, "dbrps"), t);
+    t->dbrp = kap_arena_str(r->spec->arena, t->dbrp);
     if (st == KAP_OK)
         st = read_vars(r, path, json_object_get(tree, "vars"), t, err);
     json_decref(tree);
     return st;
 }
 
-static enum kap_status read_task(const struct reading *r, struct task *t, struct kap_error *err)
+static enum kap_status read_task(const struct spec_reader *r, struct task *t, struct kap_error *err)
 {
-    const json_t *tree = r->s->tree;
+    const json_t *tree = r->spec->tree;
     struct kap_str script = { 0 }, task = { 0 };
     KAP_TRY(get_text(tree, r->path, "script", &script, err));
     KAP_TRY(get_text(tree, r->path, "task", &task, err));
@@ -299,17 +300,17 @@ static enum kap_status read_task(const struct reading *r, struct task *t, struct
     if ((script.n > 0) + (task.n > 0) != 1)
         return kap_fail(err, KAP_EINVAL, "%s: give one of script and task", r->path);
     if (task.n)
-        KAP_TRY(read_task_file(r, beside(r, r->path, task), t, err));
+        KAP_TRY(read_task_file(r, resolve_path(r, r->path, task), t, err));
     else
-        KAP_TRY(set_script(r, beside(r, r->path, script), t, err));
-    first_dbrp(r, json_object_get(tree, "dbrps"), t);
+        KAP_TRY(load_script(r, resolve_path(r, r->path, script), t, err));
+    read_first_dbrp(r, json_object_get(tree, "dbrps"), t);
     if (t->vars.n && json_object_get(tree, "vars"))
         kap_tick_vars_done(&t->vars);
     return read_vars(r, r->path, json_object_get(tree, "vars"), t, err);
 }
 
-static enum kap_status evaluate(const struct reading *r, const struct task *t, struct kap_tick_script *script,
-                                struct kap_error *err)
+static enum kap_status evaluate_script(const struct spec_reader *r, const struct task *t,
+                                       struct kap_tick_script *script, struct kap_error *err)
 {
     const struct kap_tick_options o = {
         .registry = r->registry,
@@ -319,7 +320,7 @@ static enum kap_status evaluate(const struct reading *r, const struct task *t, s
         .vars = &t->vars,
     };
     struct kap_tick_hint hint = { 0 };
-    const enum kap_status st = kap_tick_eval(script, &o, &r->s->graph, NULL, &hint, err);
+    const enum kap_status st = kap_tick_eval(script, &o, &r->spec->graph, NULL, &hint, err);
     if (st != KAP_OK) {
         (void)kap_tick_error_excerpt(r->out, t->script, err->msg, &hint);
         if (hint.text[0]) {
@@ -332,27 +333,27 @@ static enum kap_status evaluate(const struct reading *r, const struct task *t, s
 }
 
 /* The destination of data that name none: what the script, or the task, reads first. */
-static void set_places(const struct reading *r, const struct task *t, const struct kap_tick_script *script)
+static void set_default_dbrp(const struct spec_reader *r, const struct task *t, const struct kap_tick_script *script)
 {
     const struct kap_dbrp *dbrps;
     const char *db = "telegraf", *rp = "autogen";
     const char *dot = t->dbrp.n ? memchr(t->dbrp.p, '.', t->dbrp.n) : NULL;
     if (dot) {
-        db = kap_arena_printf(r->s->arena, "%.*s", (int)(dot - t->dbrp.p), t->dbrp.p);
-        rp = kap_arena_printf(r->s->arena, "%.*s", (int)(t->dbrp.p + t->dbrp.n - dot - 1), dot + 1);
+        db = kap_arena_printf(r->spec->arena, "%.*s", (int)(dot - t->dbrp.p), t->dbrp.p);
+        rp = kap_arena_printf(r->spec->arena, "%.*s", (int)(t->dbrp.p + t->dbrp.n - dot - 1), dot + 1);
     } else if (kap_tick_dbrps(script, &dbrps) > 0) {
-        db = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(dbrps[0].db));
-        rp = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(dbrps[0].rp));
+        db = kap_arena_printf(r->spec->arena, "%.*s", KAP_STR_ARG(dbrps[0].db));
+        rp = kap_arena_printf(r->spec->arena, "%.*s", KAP_STR_ARG(dbrps[0].rp));
     }
-    for (size_t i = 0; i < r->s->ncases; i++) {
-        if (!r->s->cases[i].db)
-            r->s->cases[i].db = db;
-        if (!r->s->cases[i].rp)
-            r->s->cases[i].rp = rp;
+    for (size_t i = 0; i < r->spec->ncases; i++) {
+        if (!r->spec->cases[i].db)
+            r->spec->cases[i].db = db;
+        if (!r->spec->cases[i].rp)
+            r->spec->cases[i].rp = rp;
     }
 }
 
-static enum kap_status compile(const struct reading *r, struct kap_error *err)
+static enum kap_status compile_task(const struct spec_reader *r, struct kap_error *err)
 {
     struct task t = { 0 };
     struct kap_tick_script *script;
@@ -360,8 +361,8 @@ static enum kap_status compile(const struct reading *r, struct kap_error *err)
     if (st == KAP_OK) {
         st = kap_tick_parse(t.script, &script, err);
         if (st == KAP_OK) {
-            set_places(r, &t, script);
-            st = evaluate(r, &t, script, err);
+            set_default_dbrp(r, &t, script);
+            st = evaluate_script(r, &t, script, err);
             kap_tick_script_free(script);
         } else {
             (void)kap_tick_error_excerpt(r->out, t.script, err->msg, NULL);
@@ -372,11 +373,11 @@ static enum kap_status compile(const struct reading *r, struct kap_error *err)
     return st;
 }
 
-static enum kap_status read_all(const struct reading *r, struct kap_error *err)
+static enum kap_status read_test_file(const struct spec_reader *r, struct kap_error *err)
 {
     static const char *const keys[] = { "script", "task", "type", "dbrps", "vars", "cases" };
-    struct kap_task_test_spec *s = r->s;
-    KAP_TRY(read_tree(r->path, &s->text, &s->tree, err));
+    struct kap_task_test_spec *s = r->spec;
+    KAP_TRY(read_yaml(r->path, &s->text, &s->tree, err));
     if (!json_is_object(s->tree))
         return kap_fail(err, KAP_EINVAL, "%s: the file must have keys: script and cases", r->path);
     KAP_TRY(check_keys(s->tree, r->path, keys, KAP_COUNT(keys), err));
@@ -388,15 +389,15 @@ static enum kap_status read_all(const struct reading *r, struct kap_error *err)
         s->ncases++;
         KAP_TRY(read_case(r, &s->cases[i], i, json_array_get(cases, i), err));
     }
-    return compile(r, err);
+    return compile_task(r, err);
 }
 
 enum kap_status kap_task_test_spec_read(const char *path, const struct kap_registry *registry,
                                         struct kap_task_test_spec *ret, struct kap_buf *out, struct kap_error *err)
 {
     *ret = (struct kap_task_test_spec){ .arena = kap_arena_new() };
-    const struct reading r = { ret, registry, path, out };
-    const enum kap_status st = read_all(&r, err);
+    const struct spec_reader r = { ret, registry, path, out };
+    const enum kap_status st = read_test_file(&r, err);
     if (st != KAP_OK)
         kap_task_test_spec_done(ret);
     return st;

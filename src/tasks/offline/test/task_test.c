@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct trying {
+struct file_test {
     const char *path;
     const struct kap_task_test_options *opt;
     struct kap_buf *out;
@@ -20,39 +20,40 @@ struct trying {
     struct kap_arena *arena;
 };
 
-static void headline(const struct trying *t, const char *word, const char *paint, const struct kap_task_test_case *c)
+static void print_verdict(const struct file_test *t, const char *verdict, const char *color_code,
+                          const struct kap_task_test_case *c)
 {
-    kap_buf_addf(t->out, "%s%s%s %s: %.*s\n", t->opt->color ? paint : "", word, t->opt->color ? "\x1b[0m" : "", t->path,
-                 KAP_STR_ARG(c->name));
+    kap_buf_addf(t->out, "%s%s%s %s: %.*s\n", t->opt->color ? color_code : "", verdict, t->opt->color ? "\x1b[0m" : "",
+                 t->path, KAP_STR_ARG(c->name));
 }
 
-static void name_output(const struct kap_task_test_output *o, struct kap_buf *out)
+static void print_output_name(const struct kap_task_test_output *o, struct kap_buf *out)
 {
     kap_buf_addf(out, "    %s%s%.*s:\n", kap_task_test_kind_name(o->kind), o->key.n ? ": " : "", KAP_STR_ARG(o->key));
 }
 
 /* The i-th output belongs to the i-th expectation; the rest was not asked for. */
-static bool wrong(const struct kap_task_test_case *c, const struct kap_task_test_outputs *o, size_t i)
+static bool is_output_wrong(const struct kap_task_test_case *c, const struct kap_task_test_outputs *o, size_t i)
 {
     const struct kap_str got = kap_buf_str(&o->v[i].text);
     if (i < c->nexpect)
-        return !kap_task_test_same(c->expect[i].text, got);
+        return !kap_task_test_is_same(c->expect[i].text, got);
     return o->v[i].kind == KAP_TASK_TEST_ERRORS && got.n > 0; /* an error is never expected unless it is said */
 }
 
-static void show_wrong(const struct trying *t, const struct kap_task_test_case *c,
-                       const struct kap_task_test_outputs *o)
+static void print_diffs(const struct file_test *t, const struct kap_task_test_case *c,
+                        const struct kap_task_test_outputs *o)
 {
     for (size_t i = 0; i < o->n; i++) {
-        if (!wrong(c, o, i))
+        if (!is_output_wrong(c, o, i))
             continue;
-        name_output(&o->v[i], t->out);
+        print_output_name(&o->v[i], t->out);
         kap_task_test_diff(i < c->nexpect ? c->expect[i].text : KAP_STR(""), kap_buf_str(&o->v[i].text), t->opt->color,
                            t->out);
     }
 }
 
-static void show_all(const struct trying *t, const struct kap_task_test_outputs *o)
+static void print_outputs(const struct file_test *t, const struct kap_task_test_outputs *o)
 {
     enum kap_task_test_kind last = KAP_TASK_TEST_KINDS;
     kap_buf_adds(t->out, "    expect:\n");
@@ -68,20 +69,20 @@ static void show_all(const struct trying *t, const struct kap_task_test_outputs 
                 kap_buf_addf(t->out, "        %.*s: ", KAP_STR_ARG(o->v[i].key));
             else
                 kap_buf_addf(t->out, "      %s: ", kap_task_test_kind_name(kind));
-            kap_task_test_block(kap_buf_str(&o->v[i].text), keyed ? 8 : 6, t->out);
+            kap_task_test_write_block(kap_buf_str(&o->v[i].text), keyed ? 8 : 6, t->out);
             kap_buf_addc(t->out, '\n');
         }
     }
 }
 
-static void note_edits(struct trying *t, size_t number, const struct kap_task_test_case *c,
-                       const struct kap_task_test_outputs *o)
+static void add_edits(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
+                      const struct kap_task_test_outputs *o)
 {
     for (size_t i = 0; i < c->nexpect; i++) {
-        if (!wrong(c, o, i))
+        if (!is_output_wrong(c, o, i))
             continue;
         t->edits = kap_realloc(t->edits, (t->nedits + 1) * sizeof *t->edits);
-        t->edits[t->nedits++] = (struct kap_task_test_edit){ number, c->expect[i].kind, c->expect[i].key,
+        t->edits[t->nedits++] = (struct kap_task_test_edit){ case_index, c->expect[i].kind, c->expect[i].key,
                                                              kap_arena_str(t->arena, kap_buf_str(&o->v[i].text)) };
     }
 }
@@ -94,30 +95,31 @@ static const char *first_difference(const struct kap_task_test_outputs *a, const
     return a->n == b->n ? NULL : "outputs";
 }
 
-static void judge(struct trying *t, size_t number, const struct kap_task_test_case *c,
-                  const struct kap_task_test_outputs *first, const struct kap_task_test_outputs *second)
+static void evaluate_case(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
+                          const struct kap_task_test_outputs *first, const struct kap_task_test_outputs *second)
 {
     const char *differs = first_difference(first, second);
-    bool right = differs == NULL;
-    if (t->opt->update && right)
-        note_edits(t, number, c, first);
+    bool has_passed = differs == NULL;
+    if (t->opt->update && has_passed)
+        add_edits(t, case_index, c, first);
     for (size_t i = 0; i < first->n; i++)
-        right = right && (!wrong(c, first, i) || (t->opt->update && i < c->nexpect));
-    t->result->passed += right;
-    t->result->failed += !right;
-    if (!right)
-        headline(t, "FAIL", "\x1b[31m", c);
+        has_passed = has_passed && (!is_output_wrong(c, first, i) || (t->opt->update && i < c->nexpect));
+    t->result->passed += has_passed;
+    t->result->failed += !has_passed;
+    if (!has_passed)
+        print_verdict(t, "FAIL", "\x1b[31m", c);
     else if (t->opt->verbose || t->opt->show)
-        headline(t, "ok  ", "\x1b[32m", c);
+        print_verdict(t, "ok  ", "\x1b[32m", c);
     if (differs)
         kap_buf_addf(t->out, "    two runs differ in %s: the task is not deterministic\n", differs);
-    else if (!right)
-        show_wrong(t, c, first);
+    else if (!has_passed)
+        print_diffs(t, c, first);
     if (t->opt->show)
-        show_all(t, first);
+        print_outputs(t, first);
 }
 
-static void try_case(struct trying *t, size_t number, const struct kap_task_test_case *c, struct kap_graph *graph)
+static void run_case(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
+                     struct kap_graph *graph)
 {
     struct kap_task_test_outputs first, second = { 0 };
     struct kap_error err;
@@ -125,10 +127,10 @@ static void try_case(struct trying *t, size_t number, const struct kap_task_test
     if (st == KAP_OK)
         st = kap_task_test_run(c, graph, &second, &err);
     if (st == KAP_OK) {
-        judge(t, number, c, &first, &second);
+        evaluate_case(t, case_index, c, &first, &second);
     } else {
         t->result->failed++;
-        headline(t, "FAIL", "\x1b[31m", c);
+        print_verdict(t, "FAIL", "\x1b[31m", c);
         kap_buf_addf(t->out, "    %s\n", err.msg);
     }
     kap_task_test_outputs_done(&first);
@@ -136,10 +138,10 @@ static void try_case(struct trying *t, size_t number, const struct kap_task_test
 }
 
 /* Beside the file, then in its place, with the rights that it had. */
-static enum kap_status write_file(const char *given, const struct kap_buf *text, struct kap_error *err)
+static enum kap_status replace_file(const char *given, const struct kap_buf *text, struct kap_error *err)
 {
     struct stat old;
-    KAP_AUTO_FREE char *path = kap_place_of(given);
+    KAP_AUTO_FREE char *path = kap_resolve_file_to_replace(given);
     if (!path)
         return kap_fail(err, KAP_EINVAL, "%s is no file that could be replaced", given);
     KAP_AUTO_FREE char *temporary = kap_asprintf("%s.new", path);
@@ -155,7 +157,7 @@ static enum kap_status write_file(const char *given, const struct kap_buf *text,
     return kap_fail(err, KAP_EIO, "write %s: %s", path, strerror(why));
 }
 
-static enum kap_status update(struct trying *t, const struct kap_task_test_spec *spec, struct kap_error *err)
+static enum kap_status update_file(struct file_test *t, const struct kap_task_test_spec *spec, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (t->nedits == 0)
@@ -165,16 +167,16 @@ static enum kap_status update(struct trying *t, const struct kap_task_test_spec 
     KAP_AUTO_BUF struct kap_buf before = { 0 };
     KAP_TRY(kap_data_read_file(t->path, KAP_TASK_TEST_FILE_BYTES, &before, err));
     kap_text_save_like(&text, kap_buf_str(&before));
-    KAP_TRY(write_file(t->path, &text, err));
+    KAP_TRY(replace_file(t->path, &text, err));
     t->result->updated += t->nedits;
     return KAP_OK;
 }
 
-enum kap_status kap_task_test_file(const char *path, const struct kap_task_test_options *options, struct kap_buf *out,
-                                   struct kap_task_test_result *ret, struct kap_error *err)
+enum kap_status kap_task_test_run_file(const char *path, const struct kap_task_test_options *options,
+                                       struct kap_buf *out, struct kap_task_test_result *ret, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct trying t = { .path = path, .opt = options, .out = out, .result = ret, .arena = arena };
+    struct file_test t = { .path = path, .opt = options, .out = out, .result = ret, .arena = arena };
     struct kap_task_test_spec spec;
     const enum kap_log_level level = kap_log_get_level();
     kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
@@ -182,9 +184,9 @@ enum kap_status kap_task_test_file(const char *path, const struct kap_task_test_
     if (st == KAP_OK) {
         for (size_t i = 0; i < spec.ncases; i++)
             if (!options->run || kap_glob(kap_str(options->run), spec.cases[i].name) == 1)
-                try_case(&t, i, &spec.cases[i], spec.graph);
+                run_case(&t, i, &spec.cases[i], spec.graph);
         if (options->update)
-            st = update(&t, &spec, err);
+            st = update_file(&t, &spec, err);
         kap_task_test_spec_done(&spec);
     }
     kap_log_set_level(level);

@@ -30,7 +30,7 @@ struct kap_task_test_result {
 
 /* Runs the cases of one file and appends what there is to say to `out`. KAP_EINVAL, KAP_EIO: the file, or what it
  * names, cannot be read; the message says where. */
-enum kap_status kap_task_test_file(const char *path, const struct kap_task_test_options *options, struct kap_buf *out,
-                                   struct kap_task_test_result *ret, struct kap_error *err);
+enum kap_status kap_task_test_run_file(const char *path, const struct kap_task_test_options *options,
+                                       struct kap_buf *out, struct kap_task_test_result *ret, struct kap_error *err);
 
 #endif

@@ -9,54 +9,54 @@
 #define DEPTH_MAX 16
 
 struct level {
-    bool is_map, have_key, flow; /* flow: written as {..} or [..] */
-    struct kap_str key;          /* of the map's value that comes next */
-    size_t column;               /* of that key */
-    size_t item;                 /* of the sequence's value that comes next */
+    bool is_map, has_key, is_flow; /* flow: written as {..} or [..] */
+    struct kap_str key;            /* of the map's value that comes next */
+    size_t column;                 /* of that key */
+    size_t item;                   /* of the sequence's value that comes next */
 };
 
-struct place { /* of the text of an expectation: bytes */
+struct value_span { /* of the text of an expectation: bytes */
     const struct kap_task_test_edit *edit;
     size_t from, to, column;
-    bool flow;
+    bool is_flow;
 };
 
-struct finding {
+struct span_search {
     struct kap_str file;
     struct kap_arena *arena;
     struct level levels[DEPTH_MAX];
     size_t depth;
     const struct kap_task_test_edit *edits;
     size_t nedits;
-    struct place *places;
+    struct value_span *spans;
     size_t n;
 };
 
 /* libyaml counts characters. */
-static size_t byte_at(struct kap_str s, size_t character)
+static size_t to_byte_offset(struct kap_str s, size_t character)
 {
-    size_t i = kap_utf8_mark(s);
+    size_t i = kap_utf8_bom_length(s);
     for (; i < s.n && character > 0; character--)
         for (i++; i < s.n && ((unsigned char)s.p[i] & 0xc0) == 0x80; i++)
             continue;
     return i;
 }
 
-static bool at_key(const struct level *l, const char *name)
+static bool is_at_key(const struct level *l, const char *name)
 {
     return l->is_map && kap_str_is(l->key, name);
 }
 
 /* cases / number / expect / kind (/ key) */
-static const struct kap_task_test_edit *edit_here(const struct finding *f)
+static const struct kap_task_test_edit *find_current_edit(const struct span_search *f)
 {
     const struct level *l = f->levels;
-    if (f->depth < 4 || f->depth > 5 || !at_key(&l[0], "cases") || l[1].is_map || !at_key(&l[2], "expect") ||
+    if (f->depth < 4 || f->depth > 5 || !is_at_key(&l[0], "cases") || l[1].is_map || !is_at_key(&l[2], "expect") ||
         !l[3].is_map)
         return NULL;
     for (size_t i = 0; i < f->nedits; i++) {
         const struct kap_task_test_edit *e = &f->edits[i];
-        if (e->number != l[1].item || !at_key(&l[3], kap_task_test_kind_name(e->kind)))
+        if (e->case_index != l[1].item || !is_at_key(&l[3], kap_task_test_kind_name(e->kind)))
             continue;
         if (kap_task_test_kind_has_keys(e->kind) ? f->depth == 5 && kap_str_eq(l[4].key, e->key) : f->depth == 4)
             return e;
@@ -64,59 +64,59 @@ static const struct kap_task_test_edit *edit_here(const struct finding *f)
     return NULL;
 }
 
-static void value_done(struct finding *f)
+static void end_value(struct span_search *f)
 {
     if (f->depth == 0)
         return;
     struct level *l = &f->levels[f->depth - 1];
     if (l->is_map)
-        l->have_key = false;
+        l->has_key = false;
     else
         l->item++;
 }
 
-static void take_scalar(struct finding *f, const yaml_event_t *e)
+static void handle_scalar(struct span_search *f, const yaml_event_t *e)
 {
     struct level *l = f->depth ? &f->levels[f->depth - 1] : NULL;
-    if (l && l->is_map && !l->have_key) {
+    if (l && l->is_map && !l->has_key) {
         l->key = kap_arena_str(f->arena, kap_strn((const char *)e->data.scalar.value, e->data.scalar.length));
         l->column = e->start_mark.column;
-        l->have_key = true;
+        l->has_key = true;
         return;
     }
-    const struct kap_task_test_edit *edit = edit_here(f);
+    const struct kap_task_test_edit *edit = find_current_edit(f);
     if (edit)
-        f->places[f->n++] = (struct place){ edit, byte_at(f->file, e->start_mark.index),
-                                            byte_at(f->file, e->end_mark.index), l->column, l->flow };
-    value_done(f);
+        f->spans[f->n++] = (struct value_span){ edit, to_byte_offset(f->file, e->start_mark.index),
+                                                to_byte_offset(f->file, e->end_mark.index), l->column, l->is_flow };
+    end_value(f);
 }
 
-static enum kap_status take_event(struct finding *f, const yaml_event_t *e, struct kap_error *err)
+static enum kap_status handle_event(struct span_search *f, const yaml_event_t *e, struct kap_error *err)
 {
     switch (e->type) {
-    case YAML_SCALAR_EVENT: take_scalar(f, e); break;
+    case YAML_SCALAR_EVENT: handle_scalar(f, e); break;
     case YAML_MAPPING_START_EVENT:
     case YAML_SEQUENCE_START_EVENT:
         if (f->depth == DEPTH_MAX)
             return kap_fail(err, KAP_ELIMIT, "nested too deeply");
         f->levels[f->depth] = (struct level){ .is_map = e->type == YAML_MAPPING_START_EVENT };
-        f->levels[f->depth].flow = (f->depth && f->levels[f->depth - 1].flow) ||
-                                   (e->type == YAML_MAPPING_START_EVENT
-                                        ? e->data.mapping_start.style == YAML_FLOW_MAPPING_STYLE
-                                        : e->data.sequence_start.style == YAML_FLOW_SEQUENCE_STYLE);
+        f->levels[f->depth].is_flow = (f->depth && f->levels[f->depth - 1].is_flow) ||
+                                      (e->type == YAML_MAPPING_START_EVENT
+                                           ? e->data.mapping_start.style == YAML_FLOW_MAPPING_STYLE
+                                           : e->data.sequence_start.style == YAML_FLOW_SEQUENCE_STYLE);
         f->depth++;
         break;
     case YAML_MAPPING_END_EVENT:
     case YAML_SEQUENCE_END_EVENT:
         f->depth--;
-        value_done(f);
+        end_value(f);
         break;
     default: break;
     }
     return KAP_OK;
 }
 
-static enum kap_status find_places(struct finding *f, struct kap_error *err)
+static enum kap_status find_spans(struct span_search *f, struct kap_error *err)
 {
     yaml_parser_t parser;
     bool more = true;
@@ -131,14 +131,14 @@ static enum kap_status find_places(struct finding *f, struct kap_error *err)
             break;
         }
         more = event.type != YAML_STREAM_END_EVENT;
-        st = take_event(f, &event, err);
+        st = handle_event(f, &event, err);
         yaml_event_delete(&event);
     }
     yaml_parser_delete(&parser);
     return st;
 }
 
-void kap_task_test_block(struct kap_str text, size_t column, struct kap_buf *out)
+void kap_task_test_write_block(struct kap_str text, size_t column, struct kap_buf *out)
 {
     if (text.n == 0) {
         kap_buf_adds(out, "''");
@@ -156,26 +156,26 @@ void kap_task_test_block(struct kap_str text, size_t column, struct kap_buf *out
 }
 
 /* "  # why" behind a value; a block has it behind its sign. */
-static struct kap_str remark_at(struct kap_str file, size_t value, size_t end)
+static struct kap_str find_comment(struct kap_str file, size_t value, size_t end)
 {
     const bool is_block = value < end && (file.p[value] == '|' || file.p[value] == '>');
     size_t from = is_block ? value + 1 : end;
     while (is_block && from < end && strchr("+-0123456789", file.p[from]))
         from++;
-    size_t sign = from;
-    while (sign < file.n && (file.p[sign] == ' ' || file.p[sign] == '\t'))
-        sign++;
-    if (sign == from || sign == file.n || file.p[sign] != '#')
+    size_t hash = from;
+    while (hash < file.n && (file.p[hash] == ' ' || file.p[hash] == '\t'))
+        hash++;
+    if (hash == from || hash == file.n || file.p[hash] != '#')
         return KAP_STR("");
-    const char *line_end = memchr(file.p + sign, '\n', file.n - sign);
+    const char *line_end = memchr(file.p + hash, '\n', file.n - hash);
     return kap_strn(file.p + from, (line_end ? (size_t)(line_end - file.p) : file.n) - from);
 }
 
-static void replace(const struct finding *f, struct kap_buf *out)
+static void write_with_edits(const struct span_search *f, struct kap_buf *out)
 {
     size_t at = 0;
     for (size_t i = 0; i < f->n; i++) {
-        const struct place *p = &f->places[i];
+        const struct value_span *p = &f->spans[i];
         size_t to = p->to;
         /* A block's end is where the next thing begins: its last line feed stays. */
         while (to > p->from && (f->file.p[to - 1] == '\n' || f->file.p[to - 1] == ' ' || f->file.p[to - 1] == '\r'))
@@ -184,19 +184,19 @@ static void replace(const struct finding *f, struct kap_buf *out)
         if (p->from && f->file.p[p->from - 1] == ':')
             kap_buf_addc(out, ' ');
         at = to;
-        if (p->flow) {
+        if (p->is_flow) {
             kap_json_escape(out, p->edit->text, false);
             continue;
         }
-        const struct kap_str remark = remark_at(f->file, p->from, to);
+        const struct kap_str comment = find_comment(f->file, p->from, to);
         KAP_AUTO_BUF struct kap_buf block = { 0 };
-        kap_task_test_block(p->edit->text, p->column, &block);
-        const size_t sign = p->edit->text.n ? 1 : block.n; /* '|', or all of '' */
-        kap_buf_addn(out, block.p, sign);
-        kap_buf_add(out, remark);
-        kap_buf_addn(out, block.p + sign, block.n - sign);
-        if (remark.p == f->file.p + to)
-            at += remark.n;
+        kap_task_test_write_block(p->edit->text, p->column, &block);
+        const size_t head_bytes = p->edit->text.n ? 1 : block.n; /* '|', or all of '' */
+        kap_buf_addn(out, block.p, head_bytes);
+        kap_buf_add(out, comment);
+        kap_buf_addn(out, block.p + head_bytes, block.n - head_bytes);
+        if (comment.p == f->file.p + to)
+            at += comment.n;
     }
     kap_buf_addn(out, f->file.p + at, f->file.n - at);
 }
@@ -205,11 +205,11 @@ enum kap_status kap_task_test_update(struct kap_str file, const struct kap_task_
                                      struct kap_buf *out, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct finding f = { .file = file, .arena = arena, .edits = edits, .nedits = n };
-    f.places = KAP_ARRAY(struct place, n + 1);
-    const enum kap_status st = find_places(&f, err);
+    struct span_search f = { .file = file, .arena = arena, .edits = edits, .nedits = n };
+    f.spans = KAP_ARRAY(struct value_span, n + 1);
+    const enum kap_status st = find_spans(&f, err);
     if (st == KAP_OK)
-        replace(&f, out);
-    kap_free(f.places);
+        write_with_edits(&f, out);
+    kap_free(f.spans);
     return st;
 }

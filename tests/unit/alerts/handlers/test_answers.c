@@ -141,7 +141,7 @@ static enum kap_verdict try_once(struct made *m, const struct kap_handler_type *
     CURLcode code = curl_easy_perform(s->easy);
     while (kap_http_send_again(s, t, code))
         code = curl_easy_perform(s->easy);
-    const enum kap_verdict verdict = kap_http_send_judge(s, t, code, err);
+    const enum kap_verdict verdict = kap_http_send_evaluate(s, t, code, err);
     *pause_ns = s->pause_ns;
     kap_http_send_free(s);
     return verdict;
@@ -179,7 +179,7 @@ static enum kap_verdict try_addresses(const char *addresses, int port, struct ka
     struct kap_http_send *s;
     assert_int_equal(kap_http_send_new(&kap_handler_slack, m.options, &m.env, ev, NULL, &s, err), KAP_OK);
     curl_easy_setopt(s->easy, CURLOPT_RESOLVE, known);
-    const enum kap_verdict verdict = kap_http_send_judge(s, &kap_handler_slack, curl_easy_perform(s->easy), err);
+    const enum kap_verdict verdict = kap_http_send_evaluate(s, &kap_handler_slack, curl_easy_perform(s->easy), err);
     kap_http_send_free(s);
     curl_slist_free_all(known);
     kap_event_unref(ev);
@@ -358,7 +358,7 @@ TEST(blank_messages)
     static const char *const said[] = { "200\n{\"ok\":true,\"success\":true,\"result\":{\"success\":true}}", NULL };
     size_t types = 0;
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
-        if (!(*t)->wants_text)
+        if (!(*t)->requires_message)
             continue;
         types++;
         struct vendor *v = vendor_open(said);
@@ -693,7 +693,7 @@ TEST(mail_texts)
     assert_non_null(strstr(b.p, "Content-Type: text/html; charset=UTF-8\r\n"));
     assert_non_null(strstr(b.p, "<h1>a &amp; b</h1>\r\n<style>"));
     assert_null(strstr(b.p, "=0D"));
-    kap_mail_plain(&plain, ev->details);
+    kap_mail_html_to_text(&plain, ev->details);
     assert_string_equal(plain.p, "a & b\n\r\nc < d\n");
     kap_event_unref(ev);
 }
@@ -713,13 +713,13 @@ TEST(mail_texts_stay_texts)
         strstr(b.p, "To: \"Ops, \\\"Team\\\" 1\" <o@example.org>, =?UTF-8?Q?=22=C3=BC=22?= <u@example.org>\r\n"));
     assert_non_null(strstr(b.p, "Subject: =?UTF-8?Q?=3D=3F=78=EF=BF=BD?=\r\n"));
     assert_non_null(strstr(b.p, "\r\n\r\nload <b=EF=BF=BD\r\n"));
-    kap_mail_plain(&plain, ev->details);
+    kap_mail_html_to_text(&plain, ev->details);
     assert_string_equal(plain.p, "load <b\xff");
     ev->message = KAP_STR("disk \n\n full\n");
     kap_mail_write(&b, &mail, ev);
     assert_non_null(strstr(b.p, "Subject: disk full\r\n"));
     kap_buf_reset(&plain);
-    kap_mail_plain(&plain, KAP_STR("&#x20AC;5 &#252;&#39; &#; &#12 &amp;"));
+    kap_mail_html_to_text(&plain, KAP_STR("&#x20AC;5 &#252;&#39; &#; &#12 &amp;"));
     assert_string_equal(plain.p, "\xe2\x82\xac"
                                  "5 \xc3\xbc' &#; &#12 &");
     kap_event_unref(ev);

@@ -123,7 +123,7 @@ TEST(aggregates)
     apply(&w, "in", "e/a", KAP_LEVEL_WARNING, 1, 1000);
     apply(&w, "in", "e/b", KAP_LEVEL_CRITICAL, 3, 1100);
     apply(&w, "in", "e/c", KAP_LEVEL_WARNING, 2, 1599);
-    assert_int_equal(kap_topics_next(w.topics), 1600);
+    assert_int_equal(kap_topics_get_next_tick(w.topics), 1600);
     assert_int_equal(kap_topics_tick(w.topics, 1599), 1600);
     assert_int_equal(w.n, 0);
     assert_true(kap_topics_tick(w.topics, 1600) > KAP_MS); /* quiet states are looked at */
@@ -137,9 +137,9 @@ TEST(aggregates)
     assert_int_equal(ev->time_ns, 3);
     assert_int_equal(ev->nrows, 3);
     assert_false(ev->recoverable);
-    assert_false(ev->no_external);
+    assert_false(ev->is_internal_only);
     apply(&w, "in", "e/a", KAP_LEVEL_OK, 9, 5000);
-    assert_int_equal(kap_topics_next(w.topics), 5600);
+    assert_int_equal(kap_topics_get_next_tick(w.topics), 5600);
     kap_topics_finish(w.topics); /* the server stops */
     assert_int_equal(w.n, 2);
     assert_true(kap_str_is(w.published[1]->message, "Got 1 in 600ns"));
@@ -182,8 +182,8 @@ TEST(a_joining_member_ends_the_interval_that_it_has_taken)
     }
     apply(&w[0], "in", "a", KAP_LEVEL_WARNING, 1, 1000);
     kap_topics_each_collected(w[0].topics, 1030, copy_item, &item);
-    assert_true(kap_topics_take_collected(w[1].topics, kap_buf_str(&item), 5000));
-    assert_int_equal(kap_topics_next(w[1].topics), 5070);
+    assert_true(kap_topics_load_collected(w[1].topics, kap_buf_str(&item), 5000));
+    assert_int_equal(kap_topics_get_next_tick(w[1].topics), 5070);
     (void)kap_topics_tick(w[1].topics, 5070);
     assert_int_equal(w[1].n, 1);
     for (size_t i = 0; i < KAP_COUNT(w); i++)
@@ -210,7 +210,7 @@ TEST(aggregates_groups_apart)
         kap_decision_done(&m);
         kap_event_unref(ev);
     }
-    assert_int_equal(kap_topics_next(w.topics), 1100);
+    assert_int_equal(kap_topics_get_next_tick(w.topics), 1100);
     assert_int_equal(kap_topics_tick(w.topics, 1100), 1110);
     assert_int_equal(w.n, 1);
     assert_true(kap_str_is(w.published[0]->id, "agg:host=a,rack="));

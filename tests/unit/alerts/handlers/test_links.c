@@ -158,7 +158,7 @@ TEST(telegram_has_the_link_that_answers_in_each_mode)
         const struct kap_str text = kap_str(json_string_value(json_object_get(body, "text")));
         assert_null(json_object_get(body, "reply_markup"));
         assert_true(kap_str_has_suffix(text, kap_str(modes[i / 2][1])));
-        assert_int_equal(kap_prefix(text, 4096), text.n);
+        assert_int_equal(kap_prefix_length(text, 4096), text.n);
         json_decref(body);
         kap_arena_free(m.arena);
     }
@@ -196,7 +196,7 @@ TEST(a_mail_has_them_in_both_parts)
     struct kap_str to = KAP_STR("ann@example.org");
     const struct kap_mail mail = { .from = KAP_STR("kap@example.org"),
                                    .to = { &to, 1 },
-                                   .links = KAP_STR("<a href=\"x\">Open</a>"),
+                                   .html_links = KAP_STR("<a href=\"x\">Open</a>"),
                                    .plain_links = KAP_STR("\nOpen: x") };
     struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
     ev->details = KAP_STR("<html><body>full</body></html>");

@@ -507,7 +507,7 @@ TEST(email)
     *(bool *)member(&m, "enabled") = true;
     *(struct kap_str *)member(&m, "host") = KAP_STR("127.0.0.1");
     *(int64_t *)member(&m, "port") = port;
-    kap_mail_keep_in(waiting, &m.env);
+    kap_mail_open_spool(waiting, &m.env);
     kap_arena_free(m.a);
     assert_true(file_holds(in_dir(a, "mail"), "TO ['dora@example.org']\nSubject: x\r\n"));
     wait_for_no_mails(waiting);
@@ -1266,7 +1266,7 @@ static void ends_at_a_stop(struct made *m, const char *why)
     static const atomic_bool stopping = true;
     struct kap_error err;
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
-    m->env.ends = &stopping;
+    m->env.is_stopping = &stopping;
     if (m->config)
         *(bool *)member(m, "enabled") = true;
     assert_int_equal(attempt(m, ev, &err), KAP_RETRY);

@@ -67,20 +67,20 @@ static void place(struct kap_incidents *x, int rule, int h, int64_t begun_s)
     struct kap_location places[] = { { KAP_STR("rack"), kap_str(rack), RACK },
                                      { KAP_STR("site"), h < AMS ? KAP_STR("ams") : KAP_STR("fra"),
                                        h < AMS ? AMS : FRA } };
-    kap_problem_pack(&(struct kap_incident_alert){ .topic = kap_sym_c(rules[rule]),
-                                                   .task = kap_sym_c(rules[rule]),
-                                                   .node = kap_sym_c("alert2"),
-                                                   .id = kap_str(host),
-                                                   .host_tag = kap_sym_c("host"),
-                                                   .host = kap_str(host),
-                                                   .level = KAP_LEVEL_CRITICAL,
-                                                   .begun_ns = (NOON_S + begun_s) * KAP_S,
-                                                   .by = KAP_STR(""),
-                                                   .note = KAP_STR(""),
-                                                   .hosts = HOSTS,
-                                                   .places = places,
-                                                   .nplaces = KAP_COUNT(places) },
-                     &packed);
+    kap_incident_alert_pack(&(struct kap_incident_alert){ .topic = kap_sym_c(rules[rule]),
+                                                          .task = kap_sym_c(rules[rule]),
+                                                          .node = kap_sym_c("alert2"),
+                                                          .id = kap_str(host),
+                                                          .host_tag = kap_sym_c("host"),
+                                                          .host = kap_str(host),
+                                                          .level = KAP_LEVEL_CRITICAL,
+                                                          .begun_ns = (NOON_S + begun_s) * KAP_S,
+                                                          .by = KAP_STR(""),
+                                                          .note = KAP_STR(""),
+                                                          .hosts = HOSTS,
+                                                          .locations = places,
+                                                          .nlocations = KAP_COUNT(places) },
+                            &packed);
     assert_int_equal(kap_incidents_unpack(x, &(struct kap_str){ packed.p, packed.n }, 1), 1);
 }
 
@@ -269,7 +269,7 @@ TEST(an_alert_that_another_task_ends_is_one_problem_in_any_order)
         copy_id_of(x, &changes[1], ids[i]);
         kap_incidents_lock(x);
         const struct kap_incident *incident = kap_incidents_all(x, &n)[0];
-        assert_int_equal(incident->nproblems, 1);
+        assert_int_equal(incident->nepisodes, 1);
         assert_int_equal(incident->ended_ns, changes[1].time_ns);
         assert_string_equal(incident->first->task->s, "cpu");
         kap_incidents_unlock(x);
@@ -305,7 +305,7 @@ TEST(damaged_problems_are_refused)
     size_t n;
     begin(x, 0, "cpu", 3);
     kap_incidents_lock(x);
-    kap_problem_pack(kap_incidents_all(x, &n)[0]->first, &packed);
+    kap_incident_alert_pack(kap_incidents_all(x, &n)[0]->first, &packed);
     kap_incidents_unlock(x);
     struct kap_incidents *y = kap_incidents_new();
     for (size_t i = 0; i < packed.n; i++)

@@ -9,31 +9,31 @@ static const struct kap_action_link answer = { .key = 0x1234,
                                                .expires_s = 4000000000U,
                                                .alert = 0x0123456789abcdef,
                                                .receiver = 77,
-                                               .state = { .taken = 65535, .silenced = 3 } };
+                                               .state = { .ack_hash = 65535, .silence_count = 3 } };
 
 TEST(a_token_has_what_was_signed)
 {
-    char token[KAP_ACTION_LINK_TOKEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
     struct kap_action_link got;
     kap_action_link_write(&answer, KAP_STR("key"), token);
-    assert_int_equal(strlen(token), KAP_ACTION_LINK_TOKEN);
+    assert_int_equal(strlen(token), KAP_ACTION_LINK_TOKEN_LEN);
     assert_true(kap_action_link_read(kap_str(token), &got));
     assert_int_equal(got.key, answer.key);
     assert_int_equal(got.expires_s, answer.expires_s);
     assert_true(got.alert == answer.alert);
     assert_int_equal(got.receiver, answer.receiver);
-    assert_int_equal(got.state.taken, answer.state.taken);
-    assert_int_equal(got.state.silenced, answer.state.silenced);
+    assert_int_equal(got.state.ack_hash, answer.state.ack_hash);
+    assert_int_equal(got.state.silence_count, answer.state.silence_count);
     assert_true(kap_action_link_is_signed(kap_str(token), KAP_STR("key")));
     assert_false(kap_action_link_is_signed(kap_str(token), KAP_STR("kez")));
 }
 
 TEST(each_change_of_a_token_is_noticed)
 {
-    char token[KAP_ACTION_LINK_TOKEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
     struct kap_action_link got;
     kap_action_link_write(&answer, KAP_STR("key"), token);
-    for (size_t i = 0; i < KAP_ACTION_LINK_TOKEN; i++) {
+    for (size_t i = 0; i < KAP_ACTION_LINK_TOKEN_LEN; i++) {
         const char was = token[i];
         token[i] = was == 'A' ? 'B' : 'A';
         assert_false(kap_action_link_is_signed(kap_str(token), KAP_STR("key")));
@@ -43,7 +43,7 @@ TEST(each_change_of_a_token_is_noticed)
         }
         token[i] = was;
     }
-    assert_false(kap_action_link_read(kap_strn(token, KAP_ACTION_LINK_TOKEN - 1), &got));
+    assert_false(kap_action_link_read(kap_strn(token, KAP_ACTION_LINK_TOKEN_LEN - 1), &got));
     assert_false(kap_action_link_read(KAP_STR(""), &got));
 }
 
@@ -76,7 +76,7 @@ TEST(tokens_are_hidden_in_texts)
 
 static bool token_of_handler(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
-    snprintf(ret, KAP_ACTION_LINK_TOKEN + 1, "%.*s", KAP_STR_ARG(links->handler));
+    snprintf(ret, KAP_ACTION_LINK_TOKEN_LEN + 1, "%.*s", KAP_STR_ARG(links->handler));
     return links->handler.n > 0;
 }
 
@@ -103,7 +103,7 @@ TEST(links_lead_to_members_that_run)
     has_links(&env, KAP_LEVEL_OK,
               "Open=http://a:9092/alerts/disk/db%207%3A%2Fvar\nat b=https://b/kap/alerts/disk/db%207%3A%2Fvar\n");
     env.links.handler = KAP_STR("T");
-    env.links.down = 1;
+    env.links.down_mask = 1;
     has_links(&env, KAP_LEVEL_CRITICAL,
               "Open=https://b/kap/alerts/disk/db%207%3A%2Fvar\nAcknowledge=https://b/kap/a/T?do=take\n"
               "Silence 2 h=https://b/kap/a/T?do=silence\nat a:9092=http://a:9092/a/T\n");

@@ -30,7 +30,7 @@ static void run_until(struct world *w, int64_t until_ns)
             w->now_ns = at_ns; /* further alerts may have arrived until then */
             continue;
         }
-        kap_burst_sent(&w->burst, take, oldest_ns, w->now_ns);
+        kap_burst_note_sent(&w->burst, take, oldest_ns, w->now_ns);
         w->longest_ns = KAP_MAX(w->longest_ns, w->now_ns - oldest_ns);
         w->first += take;
         w->messages++;

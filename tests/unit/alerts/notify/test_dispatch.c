@@ -90,7 +90,7 @@ static enum kap_verdict ask_first(const void *options, const struct kap_handler_
     at_endpoint++;
     while (!goes_on)
         usleep(1000);
-    if (!kap_may_leave(env)) {
+    if (!kap_may_send(env)) {
         stopped++;
         return KAP_RETRY;
     }
@@ -176,7 +176,7 @@ static void rig_open_still(struct rig *r, bool confirm)
     kap_dispatch_free(r->d);
     still_ns = KAP_HOUR;
     const struct kap_dispatch_options opts = {
-        .topics = r->topics, .clock = &clock, .done = done, .ctx = r, .confirm = confirm
+        .topics = r->topics, .clock = &clock, .done = done, .ctx = r, .confirms_outcomes = confirm
     };
     r->d = kap_dispatch_new(&opts);
 }
@@ -273,7 +273,7 @@ TEST(events_survive_an_outage_of_the_endpoint)
 static void count_open(void *ctx, const struct kap_dispatch_stats *s)
 {
     int *open = ctx;
-    *open += s->open;
+    *open += s->is_down;
     if (kap_str_is(s->handler, "bad")) {
         assert_true(s->pending + s->running > 0);
         assert_true(s->failed > 0);
@@ -327,7 +327,7 @@ TEST(slow_handlers_do_not_delay_others)
 
 static void is_open(void *ctx, const struct kap_dispatch_stats *s)
 {
-    *(bool *)ctx = s->open;
+    *(bool *)ctx = s->is_down;
 }
 
 /* Two events that the endpoint rejects or never answers are retried; others are delivered meanwhile. */
@@ -462,8 +462,8 @@ TEST(pending_deliveries_are_listed)
     kap_buf_reset(&out);
     assert_int_equal(kap_dispatch_each(r.d, 2, add_delivery, &out), 3);
     assert_memory_equal(out.p, all, out.n);
-    kap_dispatch_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("bad"));
-    kap_dispatch_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("slow"));
+    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("bad"));
+    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("slow"));
     kap_buf_reset(&out);
     assert_int_equal(kap_dispatch_each(r.d, 10, add_delivery, &out), 2);
     assert_string_equal(out.p, "slow running 0\nslow waiting 0\n");
@@ -487,7 +487,7 @@ TEST(old_events_are_given_up)
     struct kap_event *old = sample_event("t", "old", KAP_LEVEL_CRITICAL);
     const struct kap_dispatch_delivery v = { .ev = old,
                                              .handler = KAP_STR("h"),
-                                             .born_ns = kap_clock_mono(&kap_clock_system) - 2 * KAP_HOUR };
+                                             .arrived_ns = kap_clock_mono(&kap_clock_system) - 2 * KAP_HOUR };
     kap_dispatch_send_all(r.d, &v, 1, NULL, 0);
     assert_true(wait_for(&r.given_up, 1));
     assert_int_equal(r.retried, 0);
@@ -644,7 +644,7 @@ TEST(events_are_sent_in_order)
     define(&r, "many", "many", 0, 0);
     memset(taken, 0, sizeof taken);
     for (uint64_t order = 1; order <= 6; order++)
-        kap_dispatch_announce(r.d, &(struct kap_dispatch_place){ KAP_STR("t"), KAP_STR("many"), order }, 1);
+        kap_dispatch_announce(r.d, &(struct kap_dispatch_position){ KAP_STR("t"), KAP_STR("many"), order }, 1);
     send_at(&r, "b", 3);
     send_at(&r, "a", 1);
     assert_true(wait_for(&r.sent, 1));
@@ -707,11 +707,11 @@ TEST(no_event_is_sent_without_a_lease)
     begin_asking(&r);
     send_one(&r, "h", "a", 0);
     assert_true(wait_for(&at_endpoint, 1));
-    kap_dispatch_lease(r.d, 0, &none);
+    kap_dispatch_set_lease(r.d, 0, &none);
     goes_on = true;
     assert_true(wait_for(&stopped, 1));
     assert_int_equal(left, 0);
-    kap_dispatch_lease(r.d, INT64_MAX, &none);
+    kap_dispatch_set_lease(r.d, INT64_MAX, &none);
     assert_true(wait_for(&r.sent, 1));
     assert_int_equal(r.retried, 0);
     rig_close(&r);
@@ -723,7 +723,7 @@ TEST(isolated_members_wait_for_a_stable_network)
     struct rig r;
     rig_open_still(&r, false);
     const struct kap_reachability_rule caution = { 20 * KAP_MS, still_ns };
-    kap_dispatch_lease(r.d, INT64_MAX, &caution);
+    kap_dispatch_set_lease(r.d, INT64_MAX, &caution);
     struct http_sink *s = sink_open(0);
     define(&r, "h", "http", s->port, 0);
     send_one(&r, "h", "a", 0);

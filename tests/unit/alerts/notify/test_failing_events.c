@@ -23,18 +23,18 @@ TEST(events_are_listed_until_delivered)
     kap_failing_add(f, a, post, 20 * KAP_S);
     kap_failing_add(f, a, mail, 7 * KAP_S);
     kap_failing_add(f, b, post, 9 * KAP_S);
-    assert_int_equal(kap_failing_find(f, t, post, 30 * KAP_S, &since_ns), 2);
+    assert_int_equal(kap_failing_count(f, t, post, 30 * KAP_S, &since_ns), 2);
     assert_int_equal(since_ns, 5 * KAP_S);
     kap_failing_end(f, a->key, post);
-    assert_int_equal(kap_failing_find(f, t, post, 30 * KAP_S, &since_ns), 1);
+    assert_int_equal(kap_failing_count(f, t, post, 30 * KAP_S, &since_ns), 1);
     assert_int_equal(since_ns, 9 * KAP_S);
-    assert_int_equal(kap_failing_find(f, t, mail, 30 * KAP_S, &since_ns), 1);
-    assert_int_equal(kap_failing_find(f, KAP_STR("other"), mail, 30 * KAP_S, &since_ns), 0);
-    assert_int_equal(kap_failing_find(f, t, post, 10 * KAP_MINUTE, &since_ns),
+    assert_int_equal(kap_failing_count(f, t, mail, 30 * KAP_S, &since_ns), 1);
+    assert_int_equal(kap_failing_count(f, KAP_STR("other"), mail, 30 * KAP_S, &since_ns), 0);
+    assert_int_equal(kap_failing_count(f, t, post, 10 * KAP_MINUTE, &since_ns),
                      0); /* expired without a further failure */
     kap_failing_end(f, b->key, KAP_STR(""));
     kap_failing_end(f, b->key, KAP_STR(""));
-    assert_int_equal(kap_failing_find(f, t, post, 30 * KAP_S, &since_ns), 0);
+    assert_int_equal(kap_failing_count(f, t, post, 30 * KAP_S, &since_ns), 0);
     kap_event_unref(a);
     kap_event_unref(b);
     kap_failing_free(f);

@@ -32,7 +32,7 @@ static int holding(struct kap_silences *ss, const struct kap_event *ev, const st
                    int64_t now_ns)
 {
     int n = 0;
-    kap_silences_holding(ss, ev, marks, now_ns, count, &n);
+    kap_silences_each_matching(ss, ev, marks, now_ns, count, &n);
     return n;
 }
 
@@ -154,7 +154,7 @@ TEST(boundless_silences_are_rejected)
             kap_silence_done(&s);
         }
         assert_int_equal(kap_silence_read(json, 0, &s, &err), KAP_OK); /* a stored silence stays valid */
-        assert_int_equal(kap_silence_is_boundless(&s), !rows[i].is_taken || strstr(text, "tags\": {\"team\": \"*") ||
+        assert_int_equal(kap_silence_is_too_broad(&s), !rows[i].is_taken || strstr(text, "tags\": {\"team\": \"*") ||
                                                            strstr(text, "tags\": {\"id\": \"*"));
         kap_silence_done(&s);
         json_decref(json);
@@ -229,7 +229,7 @@ static void holds_at(const struct kap_silence *s, const struct moment *at, size_
     for (size_t i = 0; i < n; i++) {
         int64_t time_ns;
         assert_int_equal(kap_time_parse_rfc3339(kap_str(at[i].time), &time_ns, NULL), KAP_OK);
-        if (kap_silence_holds_at(s, time_ns) != at[i].holds)
+        if (kap_silence_is_active_at(s, time_ns) != at[i].holds)
             fail_msg("%s: %d", at[i].time, !at[i].holds);
     }
 }
@@ -324,13 +324,13 @@ TEST(acknowledgements_end_when_the_alert_gets_worse)
     kap_silences_put(ss, &s);
     marks.reached_ns[KAP_LEVEL_WARNING] = 1400 * KAP_S;
     assert_false(holding(ss, warn, &marks, now));
-    assert_false(kap_silences_taken(ss, t, x, &marks, now, ignore, NULL));
-    assert_true(kap_silences_taken(ss, t, x, &marks, 0, ignore, NULL));
+    assert_false(kap_silences_find_ack(ss, t, x, &marks, now, ignore, NULL));
+    assert_true(kap_silences_find_ack(ss, t, x, &marks, 0, ignore, NULL));
 
     marks.reached_ns[KAP_LEVEL_CRITICAL] = 1000 * KAP_S; /* before it was acknowledged */
-    assert_true(kap_silences_taken(ss, t, y, &marks, now, ignore, NULL));
+    assert_true(kap_silences_find_ack(ss, t, y, &marks, now, ignore, NULL));
     marks.reached_ns[KAP_LEVEL_CRITICAL] = now;
-    assert_false(kap_silences_taken(ss, t, y, &marks, now, ignore, NULL));
+    assert_false(kap_silences_find_ack(ss, t, y, &marks, now, ignore, NULL));
     kap_event_unref(warn);
     kap_event_unref(crit);
     kap_silences_free(ss);

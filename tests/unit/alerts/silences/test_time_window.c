@@ -44,7 +44,7 @@ TEST(typed_forms)
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_BUF struct kap_buf got = { 0 };
-        struct kap_window windows[KAP_WINDOWS_MOST];
+        struct kap_window windows[KAP_WINDOWS_MAX];
         size_t n = 0;
         const bool is_read = parse(kap_str(cases[i].text), cases[i].form, windows, &n, NULL) == KAP_OK;
         if (is_read != (cases[i].meant != NULL))
@@ -115,7 +115,7 @@ static size_t add_random_windows(struct kap_random *r, struct kap_buf *out, stru
 static void check_spelling(struct kap_random *r)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 }, stored = { 0 };
-    struct kap_window meant[KAP_WINDOWS_MOST], got[KAP_WINDOWS_MOST];
+    struct kap_window meant[KAP_WINDOWS_MAX], got[KAP_WINDOWS_MAX];
     struct kap_error err;
     size_t n;
     const size_t nmeant = add_random_windows(r, &text, meant);
@@ -144,7 +144,7 @@ static void insert_foreign(struct kap_random *r, struct kap_str good, struct kap
 static void check_foreign_character(struct kap_random *r)
 {
     KAP_AUTO_BUF struct kap_buf hours = { 0 }, bad_hours = { 0 }, days = { 0 }, bad_days = { 0 };
-    struct kap_window windows[KAP_WINDOWS_MOST];
+    struct kap_window windows[KAP_WINDOWS_MAX];
     struct kap_error err;
     size_t n;
     (void)add_random_windows(r, &hours, windows);

@@ -173,9 +173,9 @@ static inline struct kap_steps *schedule_steps(void *ctx, struct kap_str schedul
     if (!kap_str_is(schedule, "ops"))
         return NULL;
     struct kap_steps *steps = kap_steps_new();
-    add_step(w, steps, on_call_at(now_ns))->are = KAP_PEOPLE_ON_CALL;
-    add_step(w, steps, on_call_at(now_ns + SHIFT_NS))->are = KAP_PEOPLE_NEXT;
-    add_step(w, steps, ROTATION)->are = KAP_PEOPLE_FIXED;
+    add_step(w, steps, on_call_at(now_ns))->selection = KAP_PEOPLE_ON_CALL;
+    add_step(w, steps, on_call_at(now_ns + SHIFT_NS))->selection = KAP_PEOPLE_NEXT;
+    add_step(w, steps, ROTATION)->selection = KAP_PEOPLE_FIXED;
     steps->repeat_ns = w->rounds_ns;
     steps->until_ns = now_ns - now_ns % SHIFT_NS + SHIFT_NS;
     return steps;
@@ -232,9 +232,9 @@ static inline void list_alerts(const struct kap_event *group, struct kap_buf *ou
 static inline void enqueue(struct world *w, struct kap_event *ev, struct kap_str handler, bool is_late)
 {
     struct kap_event_state state = { .time_ns = ev->time_ns };
-    struct kap_handler *h = kap_topics_handler(leader(w), ev->topic, handler);
+    struct kap_handler *h = kap_topics_find_handler(leader(w), ev->topic, handler);
     assert_non_null(h);
-    assert_true(kap_event_is_group(ev) || kap_topics_state(leader(w), ev->topic, ev->id, &state, NULL));
+    assert_true(kap_event_is_group(ev) || kap_topics_get_state(leader(w), ev->topic, ev->id, &state, NULL));
     w->last = (struct notification){ kap_sym(ev->topic),
                                      kap_sym(ev->id),
                                      kap_sym(handler),
@@ -261,7 +261,7 @@ static inline void log_event(struct world *w, const struct kap_buf *packed, stru
 {
     struct kap_event *copy;
     assert_int_equal(kap_event_decode(kap_buf_str(packed), &copy, NULL), KAP_OK);
-    kap_topics_follow(follower(w), copy, note, is_new, w->now_ns);
+    kap_topics_apply_as_follower(follower(w), copy, note, is_new, w->now_ns);
     kap_event_unref(copy);
 }
 
@@ -313,9 +313,9 @@ static inline bool is_among(const struct kap_sym *url, const char *prefix)
 
 static inline void log_result(void *w, const struct kap_notification_result *r)
 {
-    const bool is_shown = kap_topics_result(leader(w), r);
+    const bool is_shown = kap_topics_record_result(leader(w), r);
     if (r->result != KAP_RESULT_RETRYING)
-        (void)kap_topics_result(follower(w), r);
+        (void)kap_topics_record_result(follower(w), r);
     else if (is_shown)
         log_row(w, r->row, 0);
 }
@@ -399,7 +399,8 @@ static inline struct kap_storm storm(void *ctx, const struct kap_listed_alert *a
     const struct world *w = ctx;
     bool has_others = false;
     for (char id[] = "x"; id[0] <= 'z'; id[0]++)
-        has_others |= kap_topics_level(leader(w), (struct kap_row_name){ KAP_STR("t"), kap_str(id) }) != KAP_LEVEL_OK;
+        has_others |= kap_topics_get_row_level(leader(w), (struct kap_row_name){ KAP_STR("t"), kap_str(id) }) !=
+                      KAP_LEVEL_OK;
     return (struct kap_storm){ 1, has_others };
 }
 
@@ -426,11 +427,11 @@ static inline struct kap_topics *member_new(struct world *w, struct kap_alert_ch
                                                             .command = pass_command,
                                                             .has_followers = has_followers,
                                                             .has_pending = has_pending,
-                                                            .task = task_facts,
-                                                            .graph = task_graph,
-                                                            .elders = elders,
-                                                            .storm = w->has_storm ? storm : NULL,
-                                                            .cover = cover } };
+                                                            .get_task = task_facts,
+                                                            .get_graph = task_graph,
+                                                            .find_earlier_alerts = elders,
+                                                            .find_storm = w->has_storm ? storm : NULL,
+                                                            .copy_acknowledgement = cover } };
     struct kap_topics *ts = kap_topics_new(&options);
     struct kap_error err;
     kap_topics_set_schedules(
@@ -552,7 +553,7 @@ static inline void jump(struct world *w, int64_t by_ns)
 
 static inline void change_leader(struct world *w)
 {
-    kap_topics_follows(leader(w));
+    kap_topics_stop_leading(leader(w));
     w->leader = 1 - w->leader;
     settle(w);
 }
@@ -664,7 +665,7 @@ static inline void drop_silence(struct world *w, const char *id)
     settle(w);
 }
 
-/* The silence has the ID "TOPIC-ID". `like`: see kap_listed_alert_name(). */
+/* The silence has the ID "TOPIC-ID". `like`: see kap_listed_alert_add_to_silence(). */
 static inline void acknowledge(struct world *w, struct kap_row_name row, const char *by, struct kap_silence_alert like)
 {
     struct kap_listing *l = kap_listing_new(leader(w));
@@ -672,7 +673,7 @@ static inline void acknowledge(struct world *w, struct kap_row_name row, const c
     KAP_AUTO_FREE char *id = kap_asprintf("%.*s-%.*s", KAP_STR_ARG(row.topic), KAP_STR_ARG(row.id));
     json_t *alerts = json_array();
     assert_non_null(a);
-    kap_listed_alert_name(a, like, alerts);
+    kap_listed_alert_add_to_silence(a, like, alerts);
     kap_listing_free(l);
     put_silence(w, json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "id", id, "kind", "on-it", "until", "ok", "author", by,
                              "comment", "a note", "alerts", alerts));
@@ -709,7 +710,7 @@ static inline struct listed listed(struct kap_topics *ts, struct kap_row_name ro
 
 static inline void add_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
-    kap_unreached_text(u, ctx);
+    kap_unreached_write_text(u, ctx);
 }
 
 #define UNREACHED(w, text) \

@@ -34,7 +34,7 @@ static struct kap_alert_lookup run_task(struct world *w, const char *script, boo
     const struct kap_graph_node *node = running->nodes[running->n - 1];
     KAP_AUTO_FREE char *run = kap_asprintf("%lld", (long long)w->now_ns), *own = kap_asprintf("main:t:%s", node->name);
     const struct kap_sym *text = kap_rule_intern(&(struct kap_alert_rule){
-        KAP_STR("t"), kap_str(node->name), kap_str(run), kap_rule_topic_of(node), kap_rule_hashes_of(node) });
+        KAP_STR("t"), kap_str(node->name), kap_str(run), kap_rule_get_topic(node), kap_rule_compute_hashes(node) });
     const struct kap_alert_rule rule = kap_rule_read(text);
     kap_graph_unref(running);
     return (struct kap_alert_lookup){ kap_sym_str(kap_sym_c(has_handlers ? own : "")),
@@ -68,7 +68,7 @@ static enum kap_level begin_group(struct world *w, const struct kap_alert_lookup
 {
     struct kap_event_state state = { 0 };
     bool continues;
-    (void)kap_topics_restore(follower(w), who, &state, &continues);
+    (void)kap_topics_restore_group(follower(w), who, &state, &continues);
     for (int repeated = 0; continues && repeated < 2; repeated++) {
         struct kap_buf command = { 0 };
         kap_command_continue(who, &command);
@@ -116,7 +116,7 @@ WORLD_TEST(a_task_that_is_defined_again_in_time_keeps_its_alerts)
 static bool has_own_row(struct kap_topics *ts)
 {
     struct kap_event_state state;
-    return kap_topics_state(ts, KAP_STR(OWN_TOPIC), KAP_STR("x"), &state, NULL);
+    return kap_topics_get_state(ts, KAP_STR(OWN_TOPIC), KAP_STR("x"), &state, NULL);
 }
 
 /* Members learn of a deletion from the catalog, which is not in order with the log. Each letter is one step: the leader (L) or the
@@ -388,11 +388,11 @@ WORLD_TEST(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left)
     define(w, "main:t:alert2", "h", "pager", "pager", "");
     const struct kap_alert_lookup before = run_task(w, "stream|from()|alert().id('x')", true);
     raise_of(w, &before, KAP_LEVEL_CRITICAL);
-    assert_int_equal(kap_topics_awaiting_group(follower(w), &before), INT64_MIN);
+    assert_int_equal(kap_topics_get_earlier_run_time(follower(w), &before), INT64_MIN);
     const struct kap_alert_lookup other = run_task(w, "stream|from()|alert().id('y')", true);
-    assert_int_equal(kap_topics_awaiting_group(follower(w), &other), INT64_MIN);
+    assert_int_equal(kap_topics_get_earlier_run_time(follower(w), &other), INT64_MIN);
     const struct kap_alert_lookup who = run_task(w, "stream|from()|default()|alert().id('x')", true);
-    end_group(w, &who, kap_topics_awaiting_group(follower(w), &who));
+    end_group(w, &who, kap_topics_get_earlier_run_time(follower(w), &who));
     SENT(w, "pager:CRITICAL pager:OK");
     MESSAGE(w, "x: its group was deleted");
 }
@@ -442,12 +442,12 @@ WORLD_TEST(a_user_ends_one_occurrence_in_all_of_its_topics)
     define(w, "main:t:alert2", "h", "log", "own", "");
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     const int64_t seen_ns = listed(leader(w), row_of("t", "x")).changed_ns;
-    const uint32_t ends = *kap_topics_ends(follower(w));
+    const uint32_t ends = *kap_topics_get_end_counter(follower(w));
     end_alert(w, seen_ns);
     SENT(w, "own:CRITICAL own:OK");
     MESSAGE(w, "x: ended by ann");
     assert_int_equal(listed(leader(w), row_of("t", "x")).level, KAP_LEVEL_OK);
-    assert_int_not_equal(*kap_topics_ends(follower(w)), ends);
+    assert_int_not_equal(*kap_topics_get_end_counter(follower(w)), ends);
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     end_alert(w, seen_ns);
     SENT(w, "own:CRITICAL");

@@ -99,7 +99,7 @@ WORLD_TEST(the_next_leader_can_deliver_the_end_to_a_former_address)
     raise_level(w, KAP_LEVEL_OK);
     SENT(w, "new:OK old:OK");
     restart(w, 1 - w->leader);
-    struct kap_handler *h = kap_topics_handler(follower(w), KAP_STR("t"), kap_sym_str(w->last.handler));
+    struct kap_handler *h = kap_topics_find_handler(follower(w), KAP_STR("t"), kap_sym_str(w->last.handler));
     assert_non_null(h);
     STR_EQ(((const struct endpoint *)h->options)->url, "old");
     kap_handler_unref(h);
@@ -292,7 +292,7 @@ WORLD_TEST(no_recoveries_sends_no_end)
     add_handler(w, "pager", "");
     raise_level(w, KAP_LEVEL_CRITICAL);
     struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_OK);
-    ev->quiet = true;
+    ev->is_quiet = true;
     ev->recoverable = false;
     submit(w, ev);
     change_leader(w);
@@ -567,7 +567,7 @@ WORLD_TEST(an_inhibited_alert_is_sent_when_its_last_inhibitor_ends)
     change_leader(w);
     SENT(w, "");
     raise_inhibitor(w, "power", "a", KAP_LEVEL_OK);
-    advance(w, 2 * KAP_INHIBITOR_NS);
+    advance(w, 2 * KAP_INHIBITOR_WAIT_NS);
     SENT(w, "chat:CRITICAL");
     assert_false(listed(follower(w), row_of("t", "a")).is_inhibited);
 }
@@ -578,7 +578,7 @@ WORLD_TEST(an_alert_that_ends_with_its_inhibitor_is_not_sent)
     raise_inhibitor(w, "ping", "a", KAP_LEVEL_CRITICAL);
     raise_in_category(w, "cpu", "a", KAP_LEVEL_CRITICAL);
     raise_inhibitor(w, "ping", "a", KAP_LEVEL_OK);
-    advance(w, KAP_INHIBITOR_NS);
+    advance(w, KAP_INHIBITOR_WAIT_NS);
     raise_in_category(w, "cpu", "a", KAP_LEVEL_OK);
     advance(w, KAP_S);
     SENT(w, "");

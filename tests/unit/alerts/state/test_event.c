@@ -56,15 +56,15 @@ TEST(test_binary_round_trip)
     ev->time_ns = INT64_MIN;
     ev->duration_ns = INT64_MAX;
     ev->sequence = UINT64_MAX;
-    ev->no_external = true;
-    ev->replayed = true;
+    ev->is_internal_only = true;
+    ev->is_replayed = true;
     KAP_AUTO_BUF struct kap_buf one = { 0 }, two = { 0 };
     kap_event_encode(ev, &one);
     assert_int_equal(kap_event_decode(kap_buf_str(&one), &back, &err), KAP_OK);
     kap_event_encode(back, &two);
     assert_true(kap_str_eq(kap_buf_str(&one), kap_buf_str(&two)));
     assert_int_equal(back->time_ns, INT64_MIN);
-    assert_true(back->no_external && back->recoverable && back->replayed);
+    assert_true(back->is_internal_only && back->recoverable && back->is_replayed);
     assert_int_equal(back->nfields, 4);
     assert_true(kap_tags_eq(back->tags, ev->tags));
     KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
@@ -121,7 +121,7 @@ static void rendered(const struct kap_event *ev, struct kap_buf *out)
                                       { KAP_STR("Message"), kap_t_str(ev->message) } };
     const struct kap_tstruct dot = { "kapacitor.detailsInfo", KAP_COUNT(info), info };
     assert_int_equal(
-        kap_template_new("details", KAP_STR(KAP_DETAILS_WHOLE), KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, &t, &err),
+        kap_template_new("details", KAP_STR(KAP_DEFAULT_DETAILS), KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, &t, &err),
         KAP_OK);
     assert_int_equal(kap_template_render(t, kap_t_struct(&dot), arena, out, &err), KAP_OK);
     kap_template_free(t);
@@ -148,13 +148,13 @@ TEST(test_whole_details)
         ev->tags = kap_tags_new(tags, 2);
         ev->fields[0].v = kap_value_f(c % 2 ? 1e300 : 1.5);
         ev->fields[2] = (struct kap_field){ kap_sym(nasty), kap_value_s(nasty) };
-        ev->whole_details = true;
+        ev->has_default_details = true;
         ev->details = KAP_STR("");
         KAP_AUTO_BUF struct kap_buf packed = { 0 }, want = { 0 }, quoted = { 0 }, got = { 0 };
         kap_event_encode(ev, &packed);
         assert_int_equal(kap_event_decode(kap_buf_str(&packed), &back, &err), KAP_OK);
         rendered(ev, &want);
-        assert_string_equal(kap_event_details(back, back->arena).p, want.p);
+        assert_string_equal(kap_event_get_details(back, back->arena).p, want.p);
         kap_json_escape(&quoted, kap_buf_str(&want), true);
         kap_buf_addc(&got, '"');
         kap_details_write(back, true, &got);
@@ -165,7 +165,7 @@ TEST(test_whole_details)
         kap_buf_reset(&want);
         rendered(back, &want);
         assert_non_null(strstr(want.p, "&#34;:null"));
-        assert_string_equal(kap_event_details(back, back->arena).p, want.p);
+        assert_string_equal(kap_event_get_details(back, back->arena).p, want.p);
         kap_event_unref(ev);
         kap_event_unref(back);
     }

@@ -52,7 +52,7 @@ WORLD_TEST(a_target_that_ends_with_its_source_is_not_sent)
     raise_at_host(w, "u", "ping", "a", KAP_LEVEL_CRITICAL);
     raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_WARNING);
     raise_at_host(w, "u", "ping", "a", KAP_LEVEL_OK);
-    advance(w, KAP_INHIBITOR_NS);
+    advance(w, KAP_INHIBITOR_WAIT_NS);
     raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_OK);
     advance(w, KAP_S);
     SENT(w, "");

@@ -15,7 +15,7 @@ static void changed(void *ctx, const struct kap_alert_change *c)
     const struct kap_listed_alert *a = &c->alert;
     latest_topic = a->topics[0];
     kap_buf_addf(&calls, "%.*s %s>%s%s%s,", KAP_STR_ARG(a->id), kap_level_name(a->previous), kap_level_name(a->level),
-                 c->is_held ? " silent" : "", c->is_stored ? " stored" : "");
+                 c->is_muted ? " silent" : "", c->is_stored ? " stored" : "");
 }
 
 static struct kap_listing *listing;
@@ -155,7 +155,7 @@ WORLD_TEST_WITH(ended_alerts_are_kept_for_an_hour_with_acknowledgement, setup, t
 static void note_over(void *ctx, const struct kap_silence *s)
 {
     struct world *w = ctx;
-    if (kap_topics_have_ended(leader(w), s))
+    if (kap_topics_is_silence_over(leader(w), s))
         kap_buf_add(&w->sent, s->id);
 }
 
@@ -205,7 +205,7 @@ WORLD_TEST_WITH(a_state_without_cells_has_its_level_since_it_began, setup, teard
     struct kap_event *ev = event_at(w, "t", "x", KAP_LEVEL_CRITICAL, 0);
     ev->duration_ns = 100 * KAP_S;
     ev->previous = KAP_LEVEL_CRITICAL; /* a repeat */
-    kap_topics_load(leader(w), ev->topic, ev);
+    kap_topics_load_event(leader(w), ev->topic, ev);
     kap_event_unref(ev);
     assert_int_equal(find(w, "t", "x")->level_ns, START_NS - 100 * KAP_S);
 }
@@ -219,7 +219,7 @@ WORLD_TEST_WITH(events_count_in_the_order_of_their_topic, setup, teardown)
         raise_at(w, "main:t:alert2", "x", levels[i], after_s);
         raise_at(w, "cpu", "x", levels[i], after_s);
         struct kap_event *late = event_at(w, "published", "x", KAP_LEVEL_CRITICAL, 0); /* copies of the first event */
-        late->published = 1;
+        late->publish_count = 1;
         submit(w, late);
         const struct kap_listed_alert *a = find(w, "published", "x");
         assert_int_equal(a->level, levels[i]);
@@ -243,10 +243,10 @@ WORLD_TEST_WITH(a_published_copy_is_not_the_main_topic_after_a_start, setup, tea
 {
     struct kap_event *ev = sample_event("main:t:alert2", "x", KAP_LEVEL_CRITICAL),
                      *copy = sample_event("d", "x", KAP_LEVEL_CRITICAL);
-    copy->published = 1;
-    kap_topics_load(leader(w), copy->topic, copy);
+    copy->publish_count = 1;
+    kap_topics_load_event(leader(w), copy->topic, copy);
     assert_int_equal(size_of(leader(w)), 1);
-    kap_topics_load(leader(w), ev->topic, ev);
+    kap_topics_load_event(leader(w), ev->topic, ev);
     STR_EQ(kap_sym_str(find(w, "d", "x")->topics[0]), "main:t:alert2");
     kap_event_unref(ev);
     kap_event_unref(copy);
@@ -338,9 +338,9 @@ WORLD_TEST_WITH(compressed_alerts_are_unchanged, setup, teardown)
         raise_at(w, "t", ids[i], KAP_LEVEL_OK, 60);
         describe(&before, find(w, "t", ids[i]));
     }
-    const size_t bytes = kap_topics_bytes(leader(w));
+    const size_t bytes = kap_topics_count_bytes(leader(w));
     compress(leader(w), w->now_ns);
-    assert_true(kap_topics_bytes(leader(w)) < bytes);
+    assert_true(kap_topics_count_bytes(leader(w)) < bytes);
     assert_int_equal(size_of(leader(w)), KAP_COUNT(ids));
     for (size_t i = 0; i < KAP_COUNT(ids); i++)
         describe(&after, find(w, "t", ids[i]));
@@ -397,7 +397,7 @@ static bool fits(const char *text)
     struct kap_error err;
     a.tags = kap_tags_new(tags, KAP_COUNT(tags));
     OK(kap_alert_filter_new(kap_str(text), &f, &err), &err);
-    const bool fit = kap_alert_filter_fits(f, &a);
+    const bool fit = kap_alert_filter_matches(f, &a);
     kap_alert_filter_free(f);
     kap_tags_unref(a.tags);
     return fit;

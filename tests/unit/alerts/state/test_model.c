@@ -238,7 +238,7 @@ static void check_indexes(const struct world *w, struct kap_topics *ts)
         const struct kap_active_alert *o = kap_state_find(t, row_at(w, i).id)->active_alert;
         rows += o != NULL;
         open += o && o->level != KAP_LEVEL_OK;
-        ended += o && o->level == KAP_LEVEL_OK && !kap_active_alert_owes(o);
+        ended += o && o->level == KAP_LEVEL_OK && !kap_active_alert_has_due(o);
         sources += o ? o->nsources : 0;
     }
     assert_int_equal(ts->table.by_alert.n, rows);

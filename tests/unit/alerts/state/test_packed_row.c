@@ -62,7 +62,7 @@ WORLD_TEST(what_a_silence_has_held_back_is_sent_after_it)
     for (int ended = 0; ended < 2; ended++) {
         struct kap_event *ev = event_now(w, "t", ended ? "y" : "x", ended ? KAP_LEVEL_OK : KAP_LEVEL_CRITICAL);
         ev->previous = KAP_LEVEL_WARNING;
-        ev->quiet = true;
+        ev->is_quiet = true;
         load_old(w, ev);
         w->now_ns += KAP_S;
     }

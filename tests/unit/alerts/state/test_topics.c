@@ -223,9 +223,9 @@ TEST(states_and_levels)
                 "\"id\":\"b\",\"state\":{\"message\":\"b is WARNING\",\"details\":\"\\u003cb\\u003ex\\u003c/b\\u003e\","
                 "\"time\":\"1970-01-01T00:00:02Z\",\"duration\":\"1s\",\"level\":\"WARNING\"}}]}");
     struct kap_event_state st;
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("a"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("a"), &st, NULL));
     assert_int_equal(st.level, KAP_LEVEL_OK);
-    assert_false(kap_topics_state(ts, KAP_STR("t"), KAP_STR("c"), &st, NULL));
+    assert_false(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("c"), &st, NULL));
     kap_topics_free(ts);
 }
 
@@ -236,7 +236,7 @@ TEST(published_events)
     for (int known = 0; known <= 1; known++) {
         struct kap_decision m = { 0 };
         struct kap_event *ev = sample_event("t", "a", KAP_LEVEL_CRITICAL);
-        ev->published = 1;
+        ev->publish_count = 1;
         ev->previous = KAP_LEVEL_WARNING;
         kap_topics_apply(ts, ev, 0, &m);
         assert_int_equal(ev->previous, known ? KAP_LEVEL_CRITICAL : KAP_LEVEL_WARNING);
@@ -314,15 +314,15 @@ TEST(internal_handlers_run_here_and_tick)
     struct kap_topics *ts = open_topics(true);
     put(ts, "{topic: t, id: in, kind: in}");
     put(ts, "{topic: t, id: out, kind: out}");
-    assert_int_equal(kap_topics_next(ts), INT64_MAX);
+    assert_int_equal(kap_topics_get_next_tick(ts), INT64_MAX);
     assert_string_equal(apply(ts, "t", "x", KAP_LEVEL_INFO, NULL), "out");
     assert_int_equal(collected_at, 100);
-    assert_int_equal(kap_topics_next(ts), 110);
+    assert_int_equal(kap_topics_get_next_tick(ts), 110);
     assert_int_equal(kap_topics_tick(ts, 109), 110);
     assert_true(kap_topics_tick(ts, 110) > 110);
     assert_int_equal(ticked_at, 110);
     struct kap_event *ev = sample_event("t", "y", KAP_LEVEL_INFO);
-    ev->no_external = true;
+    ev->is_internal_only = true;
     struct kap_decision m = { 0 };
     kap_topics_apply(ts, ev, 200, &m);
     assert_int_equal(m.n, 0);
@@ -359,22 +359,22 @@ TEST(anonymous_topics_come_back)
         assert_string_equal(apply(ts, name.p, "x", KAP_LEVEL_CRITICAL, NULL), "out0 out1");
         KAP_AUTO_FREE char *listed = SHOW(kap_topics_handlers_json(ts, "/", name, KAP_STR(""), &j, &err));
         assert_non_null(strstr(listed, "\"handlers\":[]"));
-        struct kap_handler *h = kap_topics_handler(ts, name, KAP_STR("out1"));
+        struct kap_handler *h = kap_topics_find_handler(ts, name, KAP_STR("out1"));
         assert_non_null(h);
         kap_topics_close(ts, name);
         kap_handler_unref(h);
         KAP_AUTO_FREE char *closed = SHOW(kap_topics_topic_json(ts, name, &j, &err));
         assert_string_equal(closed, "unknown topic: \"main:task:alert2\"");
         struct kap_event_state st;
-        assert_int_equal(kap_topics_state(ts, name, KAP_STR("x"), &st, NULL), persist);
+        assert_int_equal(kap_topics_get_state(ts, name, KAP_STR("x"), &st, NULL), persist);
         assert_int_equal(kap_topics_open(ts, name, &node, &e), KAP_OK);
         enum kap_level previous;
         apply(ts, name.p, "x", KAP_LEVEL_OK, &previous);
         assert_int_equal(previous, persist ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
         kap_topics_delete(ts, name);
-        assert_false(kap_topics_knows(ts, name));
+        assert_false(kap_topics_has_topic(ts, name));
         assert_string_equal(apply(ts, name.p, "y", KAP_LEVEL_CRITICAL, NULL), "out0 out1");
-        assert_true(kap_topics_knows(ts, name));
+        assert_true(kap_topics_has_topic(ts, name));
         o.url = KAP_STR("bad");
         assert_int_equal(kap_topics_open(ts, name, &node, &e), KAP_EINVAL);
         kap_topics_free(ts);
@@ -386,7 +386,7 @@ static bool lacks_script(struct kap_topics *ts, const char *topic, const char *r
 {
     struct kap_event *ev = sample_event(topic, "x", KAP_LEVEL_CRITICAL);
     ev->run = kap_str(run);
-    const bool lacks = kap_topics_lacks_script(ts, ev);
+    const bool lacks = kap_topics_lacks_inlines(ts, ev);
     kap_event_unref(ev);
     return lacks;
 }
@@ -403,12 +403,12 @@ TEST(handlers_of_a_task_that_runs_elsewhere)
     struct kap_error e;
     assert_false(lacks_script(ts, "named", "5"));
     assert_true(lacks_script(ts, name.p, "5"));
-    assert_int_equal(kap_topics_recall(ts, name, &node, 5, &e), KAP_OK);
+    assert_int_equal(kap_topics_load_inlines(ts, name, &node, 5, &e), KAP_OK);
     assert_false(lacks_script(ts, name.p, "5"));
     assert_string_equal(apply(ts, name.p, "x", KAP_LEVEL_CRITICAL, NULL), "out0");
     assert_true(lacks_script(ts, name.p, "6"));
     node.nhandlers = 2;
-    assert_int_equal(kap_topics_recall(ts, name, &node, 6, &e), KAP_OK);
+    assert_int_equal(kap_topics_load_inlines(ts, name, &node, 6, &e), KAP_OK);
     assert_string_equal(apply(ts, name.p, "x", KAP_LEVEL_OK, NULL), "out0 out1");
     assert_int_equal(kap_topics_open(ts, name, &node, &e), KAP_OK);
     assert_false(lacks_script(ts, name.p, "7"));
@@ -438,14 +438,14 @@ TEST(handlers_outlive_their_task)
     kap_topics_close(ts, name);
     assert_string_equal(apply(ts, name.p, "x", KAP_LEVEL_CRITICAL, NULL), "out0");
     execute_forget_task(ts, 7);
-    struct kap_handler *h = kap_topics_handler(ts, name, KAP_STR("out0"));
+    struct kap_handler *h = kap_topics_find_handler(ts, name, KAP_STR("out0"));
     assert_non_null(h);
-    assert_true(h->retired);
+    assert_true(h->is_retired);
     kap_handler_unref(h);
     /* It is removed when it was not used during a whole interval. */
     for (int64_t now = 1; now != INT64_MAX;)
         now = kap_topics_tick(ts, now);
-    assert_null(kap_topics_handler(ts, name, KAP_STR("out0")));
+    assert_null(kap_topics_find_handler(ts, name, KAP_STR("out0")));
     kap_topics_free(ts);
     kap_graph_unref(g);
 }
@@ -485,7 +485,7 @@ TEST(handlers_of_deleted_tasks_are_removed_after_delivery)
     is_all_delivered = true;
     assert_int_equal(kap_topics_tick(ts, now), INT64_MAX);
     assert_string_equal(gone.p, "main:task:alert2 out0\n");
-    assert_null(kap_topics_handler(ts, name, KAP_STR("out0")));
+    assert_null(kap_topics_find_handler(ts, name, KAP_STR("out0")));
     kap_topics_free(ts);
     kap_graph_unref(g);
 }
@@ -511,8 +511,8 @@ TEST(commands_delete_topics)
     for (size_t i = 0; i < KAP_COUNT(commands); i++) {
         kap_topics_execute(ts, kap_buf_str(&commands[i]));
         kap_buf_done(&commands[i]);
-        assert_int_equal(kap_topics_state(ts, KAP_STR("shared"), KAP_STR("x"), &st, NULL), i < 1);
-        assert_int_equal(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL), i < 2);
+        assert_int_equal(kap_topics_get_state(ts, KAP_STR("shared"), KAP_STR("x"), &st, NULL), i < 1);
+        assert_int_equal(kap_topics_get_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL), i < 2);
     }
     kap_topics_delete(ts, KAP_STR("deleted by the leader"));
     assert_string_equal(deleted.p, "shared main:task:alert2 ");
@@ -528,12 +528,12 @@ TEST(states_of_deleted_tasks_are_removed)
     apply(ts, "main:task2:alert2", "x", KAP_LEVEL_CRITICAL, NULL);
     apply(ts, "shared", "x", KAP_LEVEL_CRITICAL, NULL);
     execute_forget_task(ts, 6); /* a new task with this ID has raised events */
-    assert_true(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
     execute_forget_task(ts, 7);
-    assert_false(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
-    assert_false(kap_topics_state(ts, KAP_STR("main:task:alert3"), KAP_STR("x"), &st, NULL));
-    assert_true(kap_topics_state(ts, KAP_STR("main:task2:alert2"), KAP_STR("x"), &st, NULL));
-    assert_true(kap_topics_state(ts, KAP_STR("shared"), KAP_STR("x"), &st, NULL));
+    assert_false(kap_topics_get_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL));
+    assert_false(kap_topics_get_state(ts, KAP_STR("main:task:alert3"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("main:task2:alert2"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("shared"), KAP_STR("x"), &st, NULL));
     kap_topics_free(ts);
 }
 
@@ -575,16 +575,16 @@ TEST(handlers_of_the_configuration)
     struct kap_error e;
     bool changes_only;
     section = (struct section){ .enabled = false, .global = true, .changes = true };
-    assert_int_equal(kap_topics_globals(ts, &node, &changes_only), 0);
+    assert_int_equal(kap_topics_count_globals(ts, &node, &changes_only), 0);
     assert_false(changes_only);
     section.enabled = true;
-    assert_int_equal(kap_topics_globals(ts, &node, &changes_only), 1);
+    assert_int_equal(kap_topics_count_globals(ts, &node, &changes_only), 1);
     assert_true(changes_only);
     assert_int_equal(kap_topics_open(ts, KAP_STR("main:t:alert2"), &node, &e), KAP_OK);
     assert_string_equal(apply(ts, "main:t:alert2", "x", KAP_LEVEL_CRITICAL, NULL), "glob0");
     node.handlers = &own; /* also in the script: it is not added twice, but `state-changes-only` applies */
     node.nhandlers = 1;
-    assert_int_equal(kap_topics_globals(ts, &node, &changes_only), 0);
+    assert_int_equal(kap_topics_count_globals(ts, &node, &changes_only), 0);
     assert_true(changes_only);
     assert_int_equal(kap_topics_open(ts, KAP_STR("main:t:alert2"), &node, &e), KAP_OK);
     assert_string_equal(apply(ts, "main:t:alert2", "x", KAP_LEVEL_OK, NULL), "glob0");
@@ -596,8 +596,8 @@ TEST(restored_states)
 {
     struct kap_topics *ts = open_topics(true);
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
-    kap_topics_load(ts, KAP_STR("t"), ev);
-    kap_topics_load(ts, KAP_STR("main:a:alert2"), ev);
+    kap_topics_load_event(ts, KAP_STR("t"), ev);
+    kap_topics_load_event(ts, KAP_STR("main:a:alert2"), ev);
     kap_event_unref(ev);
     KAP_AUTO_FREE char *list = SHOW(kap_topics_list_json(ts, "/", KAP_STR(""), KAP_STR(""), &j, &err));
     assert_non_null(strstr(list, "\"id\":\"t\",\"level\":\"WARNING\",\"collected\":0"));
@@ -613,7 +613,7 @@ static size_t apply_at(struct kap_topics *ts, int64_t time_ns, enum kap_level le
     struct kap_decision m = { 0 };
     struct kap_event *ev = sample_event("t", "x", level);
     ev->time_ns = time_ns;
-    ev->replayed = replayed;
+    ev->is_replayed = replayed;
     ev->run = replayed ? KAP_STR("a-replay") : KAP_STR("7");
     kap_topics_apply(ts, ev, 100, &m);
     const size_t n = m.n;
@@ -634,11 +634,11 @@ TEST(unsent_recoveries_change_the_state)
     enum kap_level previous;
     assert_string_equal(apply(ts, "t", "x", KAP_LEVEL_CRITICAL, &previous), "h");
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_OK);
-    ev->quiet = true;
+    ev->is_quiet = true;
     ev->previous = KAP_LEVEL_CRITICAL;
     kap_topics_apply(ts, ev, 100, &m);
     assert_int_equal(m.n, 0);
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
     assert_int_equal(st.level, KAP_LEVEL_OK);
     copy_row(ts, later, "x");
     for (int i = 0; i < 2; i++) {
@@ -662,12 +662,12 @@ TEST(replays_do_not_replace_newer_states)
     assert_int_equal(apply_at(ts, 15, KAP_LEVEL_WARNING, true), 1); /* another group of the same replay and ID */
     assert_int_equal(apply_at(ts, 100, KAP_LEVEL_OK, false), 1);
     assert_int_equal(apply_at(ts, 99, KAP_LEVEL_CRITICAL, true), 0);
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
     assert_int_equal(st.level, KAP_LEVEL_OK);
     assert_int_equal(st.time_ns, 100);
     assert_int_equal(apply_at(ts, 100, KAP_LEVEL_WARNING, true), 1);
     assert_int_equal(apply_at(ts, 5, KAP_LEVEL_CRITICAL, false), 1);
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
     assert_int_equal(st.time_ns, 5);
     kap_topics_free(ts);
 }
@@ -706,7 +706,7 @@ TEST(compressed_states_are_unchanged)
              i % 4 == 1 ? any
              : i % 2    ? "cpu"
                         : "another text, longer than the other one:");
-        assert_true(kap_topics_pack(ts, KAP_STR("t"), kap_str(id), &before[i]));
+        assert_true(kap_topics_get_encoded_event(ts, KAP_STR("t"), kap_str(id), &before[i]));
     }
     for (int64_t now = 1; now != INT64_MAX;)
         now = kap_topics_tick(ts, now);
@@ -715,12 +715,12 @@ TEST(compressed_states_are_unchanged)
         char id[16];
         snprintf(id, sizeof id, "pod-%d", i);
         kap_buf_reset(&after);
-        assert_true(kap_topics_pack(ts, KAP_STR("t"), kap_str(id), &after));
+        assert_true(kap_topics_get_encoded_event(ts, KAP_STR("t"), kap_str(id), &after));
         assert_true(kap_str_eq(kap_buf_str(&after), kap_buf_str(&before[i])));
         quiet += before[i].n;
         kap_buf_done(&before[i]);
     }
-    assert_true(kap_topics_bytes(ts) < quiet / 2);
+    assert_true(kap_topics_count_bytes(ts) < quiet / 2);
     kap_buf_done(&after);
     kap_topics_free(ts);
 }
@@ -748,9 +748,10 @@ TEST(compressed_states_use_little_memory)
 TEST(old_ok_states_are_deleted)
 {
     int gone = 0;
-    const struct kap_topics_options opts = {
-        .types = types, .persist = true, .forget_after_ns = 60 * KAP_S, .store = { .ctx = &gone, .forget = forgotten }
-    };
+    const struct kap_topics_options opts = { .types = types,
+                                             .persist = true,
+                                             .forget_after_ns = 60 * KAP_S,
+                                             .store = { .ctx = &gone, .forget_state = forgotten } };
     struct kap_topics *ts = kap_topics_new(&opts);
     take(ts, 1, KAP_LEVEL_OK, "a");
     take(ts, 2, KAP_LEVEL_CRITICAL, "a");
@@ -762,16 +763,16 @@ TEST(old_ok_states_are_deleted)
         now = kap_topics_tick(ts, now);
     assert_int_equal(gone, 1);
     struct kap_event_state st;
-    assert_false(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-1"), &st, NULL));
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-2"), &st, NULL));
+    assert_false(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("pod-1"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("pod-2"), &st, NULL));
     take(ts, 2, KAP_LEVEL_OK, "a");
-    assert_true(kap_topics_knows(ts, KAP_STR("t")));
+    assert_true(kap_topics_has_topic(ts, KAP_STR("t")));
     while (now < 200 * KAP_S)
         now = kap_topics_tick(ts, now);
     assert_int_equal(gone, 2);
-    assert_false(kap_topics_knows(ts, KAP_STR("t"))); /* The topic goes with its last state. */
+    assert_false(kap_topics_has_topic(ts, KAP_STR("t"))); /* The topic goes with its last state. */
     take(ts, 3, KAP_LEVEL_CRITICAL, "a");
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-3"), &st, NULL));
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("pod-3"), &st, NULL));
     kap_topics_free(ts);
 }
 

@@ -49,7 +49,7 @@ static void open_history(void)
 static int start(void **cmocka_state)
 {
     struct kap_error err;
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     registry = kap_silences_new();
     api = (struct kap_api){ .clock = &clock_of_test };
     assert_int_equal(make_test_dir(cmocka_state), 0);
@@ -155,8 +155,8 @@ static const char *list(struct kap_alert_query q)
             kap_buf_addf(&b, "*%zu", r->count);
             describe(json_array_get(json_object_get(json, "events"), i), &b);
         }
-        if (r->by.n)
-            kap_buf_addf(&b, ":%.*s", KAP_STR_ARG(r->by));
+        if (r->ack_by.n)
+            kap_buf_addf(&b, ":%.*s", KAP_STR_ARG(r->ack_by));
     }
     json_decref(json);
     snprintf(text, sizeof text, "%s", b.n ? b.p : "");
@@ -352,7 +352,7 @@ TEST(ten_thousand_are_no_trouble)
     const struct kap_alert_query q = { .task = KAP_STR("many"), .fold = KAP_STR("true") };
     OK(kap_alert_list(&api, &q, arena, &l, &err), &err);
     assert_int_equal(l.total, 7);
-    assert_int_equal(l.counts[KAP_ALERT_FREE][KAP_LEVEL_WARNING], 10000);
+    assert_int_equal(l.counts[KAP_ALERT_UNACKNOWLEDGED][KAP_LEVEL_WARNING], 10000);
     assert_int_equal(l.rows[0].count + l.rows[6].count, 2857);
 }
 

@@ -80,15 +80,15 @@ static int start(void **cmocka_state)
 {
     struct kap_error err;
     kap_log_set_level(KAP_LOG_INFO);
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
     OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("root"), .admin = true }, KAP_STR("toor"), &err),
        &err);
-    OK(kap_users_grant(users, KAP_STR("abc"), KAP_STR("telegraf"), &err), &err);
+    OK(kap_users_grant_subscription(users, KAP_STR("abc"), KAP_STR("telegraf"), &err), &err);
     auth = kap_auth_new(users, &(const struct kap_str){ "", 0 }, &kap_clock_system);
     h = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0"), .log_requests = true });
     kap_httpd_add(h, routes, NULL);
-    kap_auth_guard(auth, h);
+    kap_auth_install(auth, h);
     OK(kap_httpd_start(h, &err), &err);
     port = kap_httpd_port(h);
     return 0;
@@ -134,7 +134,7 @@ TEST_WITH(a_subscription_writes_to_its_database_only, start, stop)
     CALLS(port, "POST", "/write?db=telegraf", basic("~subscriber:a b"), "m v=1", 401,
           ERROR("token must be a valid username"));
     struct kap_error err;
-    OK(kap_users_revoke(users, KAP_STR("abc"), &err), &err);
+    OK(kap_users_revoke_subscription(users, KAP_STR("abc"), &err), &err);
     CALLS(port, "POST", "/write?db=telegraf", basic("~subscriber:abc"), "m v=1", 401,
           ERROR("invalid subscription token"));
 }
@@ -224,10 +224,10 @@ static bool has_all_room(struct kap_bodies *bodies)
     enum { MOST = 48 };
     struct kap_body_share shares[MOST] = { 0 };
     size_t n = 0;
-    while (n < MOST && kap_bodies_hold(bodies, &shares[n], (size_t)16 << 20))
+    while (n < MOST && kap_bodies_set_charge(bodies, &shares[n], (size_t)16 << 20))
         n++;
     for (size_t i = 0; i < n; i++)
-        assert_true(kap_bodies_hold(bodies, &shares[i], 0));
+        assert_true(kap_bodies_set_charge(bodies, &shares[i], 0));
     return n == MOST;
 }
 

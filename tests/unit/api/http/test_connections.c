@@ -18,7 +18,7 @@ static void open_pair(const struct kap_connection_limits *limits)
     OK(kap_connections_new(limits, &w, &err), &err);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
     c = kap_connection_open(w, pair[0]);
-    assert_int_equal(kap_connections_open(w), 1);
+    assert_int_equal(kap_connections_count(w), 1);
 }
 
 static void close_pair(void)
@@ -26,7 +26,7 @@ static void close_pair(void)
     kap_connection_close(c);
     close(pair[0]);
     close(pair[1]);
-    assert_int_equal(kap_connections_open(w), 0);
+    assert_int_equal(kap_connections_count(w), 0);
     kap_connections_free(w);
 }
 
@@ -51,7 +51,7 @@ static const struct kap_connection_limits patient = {
 TEST(half_a_request_whose_sender_hung_up_is_cut)
 {
     open_pair(&patient);
-    kap_connection_is(c, KAP_CONNECTION_BODY, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_BODY, NULL);
     shutdown(pair[1], SHUT_WR);
     assert_true(is_shut(10000));
     close_pair();
@@ -72,10 +72,10 @@ TEST(what_was_not_read_yet_is_waited_for)
 TEST(a_whole_request_of_a_sender_that_half_closed_is_left_alone)
 {
     open_pair(&patient);
-    kap_connection_is(c, KAP_CONNECTION_BUSY, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_BUSY, NULL);
     shutdown(pair[1], SHUT_WR);
     assert_false(is_shut(1300));
-    kap_connection_is(c, KAP_CONNECTION_IDLE, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_IDLE, NULL);
     assert_true(is_shut(10000));
     close_pair();
 }
@@ -83,8 +83,8 @@ TEST(a_whole_request_of_a_sender_that_half_closed_is_left_alone)
 static void dawdle(enum kap_connection_stage stage, const struct kap_connection_limits *limits)
 {
     open_pair(limits);
-    kap_connection_is(c, KAP_CONNECTION_HEAD, NULL);
-    kap_connection_is(c, stage, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_HEAD, NULL);
+    kap_connection_set_stage(c, stage, NULL);
     assert_true(is_cut(10000));
     close_pair();
 }
@@ -102,12 +102,12 @@ TEST(headers_and_bodies_that_do_not_get_on_are_cut)
 TEST(connections_with_nothing_wrong_stay)
 {
     open_pair(&patient);
-    kap_connection_is(c, KAP_CONNECTION_BODY, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_BODY, NULL);
     assert_false(is_cut(1300));
     close_pair();
     const struct kap_connection_limits hasty = { .idle_ns = patient.idle_ns }; /* it is idle for a moment */
     open_pair(&hasty);
-    kap_connection_is(c, KAP_CONNECTION_BUSY, NULL);
+    kap_connection_set_stage(c, KAP_CONNECTION_BUSY, NULL);
     assert_false(is_cut(1300));
     close_pair();
 }

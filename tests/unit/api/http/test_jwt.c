@@ -39,10 +39,10 @@ static void check(char *token, const char *username, const char *error)
     struct kap_error err;
     struct kap_str name;
     if (username) {
-        OK(kap_jwt_username(kap_str(token), KAP_STR(SECRET), NOW, arena, &name, &err), &err);
+        OK(kap_jwt_verify(kap_str(token), KAP_STR(SECRET), NOW, arena, &name, &err), &err);
         STR_EQ(name, username);
     } else {
-        FAILS(kap_jwt_username(kap_str(token), KAP_STR(SECRET), NOW, arena, &name, &err), &err, error);
+        FAILS(kap_jwt_verify(kap_str(token), KAP_STR(SECRET), NOW, arena, &name, &err), &err, error);
     }
     kap_free(token);
 }
@@ -72,9 +72,9 @@ TEST(a_token_of_rfc_7515_is_read)
         "eyJ0eXAiOiJKV1QiLA0KICJhbGciOiJIUzI1NiJ9."
         "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlfQ."
         "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk");
-    FAILS(kap_jwt_username(token, kap_strn(key, sizeof key), NOW, arena, &name, &err), &err,
+    FAILS(kap_jwt_verify(token, kap_strn(key, sizeof key), NOW, arena, &name, &err), &err,
           "invalid token: Token is expired");
-    FAILS(kap_jwt_username(token, kap_strn(key, sizeof key), INT64_C(1300000000000000000), arena, &name, &err), &err,
+    FAILS(kap_jwt_verify(token, kap_strn(key, sizeof key), INT64_C(1300000000000000000), arena, &name, &err), &err,
           "username in token must be a string");
 }
 
@@ -109,7 +109,7 @@ TEST(no_secret_lets_nobody_in)
     KAP_AUTO_FREE char *token = sign(HS256, "{\"username\":\"bob\",\"exp\":1600000001}", EVP_sha256(), "");
     struct kap_error err;
     struct kap_str name;
-    FAILS(kap_jwt_username(kap_str(token), KAP_STR(""), NOW, arena, &name, &err), &err,
+    FAILS(kap_jwt_verify(kap_str(token), KAP_STR(""), NOW, arena, &name, &err), &err,
           "invalid token: signature is invalid");
 }
 

@@ -146,9 +146,11 @@ TEST_WITH(answers_are_for_pages_that_are_known, start, stop)
         { true, { "OPTIONS", HERE } },
         { true, { "OPTIONS", HERE, .origin = "http://evil.example" } }, /* no preflight: it asks for nothing */
         { true,
-          { "OPTIONS", HERE, .origin = "https://grafana.example.org", .site = "cross-site", .asks_for = "POST" } },
-        { false, { "OPTIONS", HERE, .origin = "https://evil.example", .site = "cross-site", .asks_for = "POST" } },
-        { false, { "OPTIONS", HERE, .origin = "http://evil.example", .asks_for = "GET" } },
+          { "OPTIONS", HERE, .origin = "https://grafana.example.org", .site = "cross-site",
+            .preflight_method = "POST" } },
+        { false,
+          { "OPTIONS", HERE, .origin = "https://evil.example", .site = "cross-site", .preflight_method = "POST" } },
+        { false, { "OPTIONS", HERE, .origin = "http://evil.example", .preflight_method = "GET" } },
     };
     check(preflights, KAP_COUNT(preflights));
 }

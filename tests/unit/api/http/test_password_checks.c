@@ -30,7 +30,7 @@ static void done(struct kap_password_check *g, enum kap_password_check_result re
 
 static struct attempt attempt(const char *who, const char *password)
 {
-    return (struct attempt){ .guess = { .who = who, .check = check, .done = done }, .password = password };
+    return (struct attempt){ .guess = { .client_key = who, .check = check, .done = done }, .password = password };
 }
 
 TEST(the_pause_grows_up_to_a_limit)

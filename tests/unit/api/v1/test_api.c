@@ -62,12 +62,12 @@ static int start(void **cmocka_state)
     services = (struct kap_services){
         .ctx = api.outputs, .clock = &kap_clock_system, .publish = publish, .unpublish = unpublish
     };
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     OK(kap_engine_new(
            &(struct kap_engine_options){ .workers = 1, .services = &services, .limits = { .queue_bytes = 16384 } },
            &api.engine, &err),
        &err);
-    kap_engine_set_brake(api.engine, &brake);
+    kap_engine_set_backpressure(api.engine, &brake);
     OK(kap_tasks_new(
            &(struct kap_tasks_options){ .definitions = definitions, .engine = api.engine, .registry = &registry },
            &api.tasks, &err),
@@ -75,7 +75,7 @@ static int start(void **cmocka_state)
     kap_tasks_start(api.tasks);
     OK(kap_topic_handlers_new(definitions, api.topics, &api.handlers, &err), &err);
     server = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
-    kap_api_routes(server, &api);
+    kap_api_add_routes(server, &api);
     OK(kap_httpd_start(server, &err), &err);
     port = kap_httpd_port(server);
     return 0;
@@ -236,7 +236,7 @@ static void check_own_alert(struct kap_monitor *m, const char *id, enum kap_leve
     kap_monitor_update_alerts(m);
     assert_true(kap_alerts_await_commands(api.alerts));
     assert_true(kap_alerts_await_logged(api.alerts));
-    assert_true(kap_topics_state(api.topics, KAP_STR("kapacitor"), kap_str(id), &state, NULL));
+    assert_true(kap_topics_get_state(api.topics, KAP_STR("kapacitor"), kap_str(id), &state, NULL));
     assert_int_equal(state.level, level);
 }
 
@@ -381,7 +381,7 @@ static void answered(int fd, int status)
 static void release_brake(void)
 {
     brake = 0;
-    kap_engine_room(api.engine);
+    kap_engine_wake_writers(api.engine);
 }
 
 /* Each digit of the sum is one write. Clients repeat what is refused, except subscriptions. */

@@ -16,11 +16,11 @@ static void add_figures(struct kap_exposition *x, const int64_t *v, const char *
         const char *const labels[] = { "task", i == 7 ? odd : task, "cluster_id", "c", "host",
                                        "h",    "server_id",         "s",          NULL };
         kap_exposition_begin(x, "tasks", labels);
-        kap_exposition_int(x, "bytes", v[i]);
-        kap_exposition_real(x, "throughput", (double)v[i] / 2);
-        kap_exposition_counter(x, "cpu_ns", v[i]);
+        kap_exposition_add_int(x, "bytes", v[i]);
+        kap_exposition_add_real(x, "throughput", (double)v[i] / 2);
+        kap_exposition_add_counter(x, "cpu_ns", v[i]);
     }
-    kap_exposition_plain(x, "process_open_fds", (double)v[0]);
+    kap_exposition_add_plain(x, "process_open_fds", (double)v[0]);
 }
 
 static void read_all(struct kap_exposition *x, struct kap_buf *out)
@@ -57,7 +57,7 @@ TEST(test_one_sample_for_each_set_of_labels)
     add_figures(x, v, "t\xff");
     const char *const labels[] = { "task", "t\xfe", "cluster_id", "c", "host", "h", "server_id", "s", NULL };
     kap_exposition_begin(x, "tasks", labels);
-    kap_exposition_int(x, "bytes", 40);
+    kap_exposition_add_int(x, "bytes", 40);
     read_all(x, &out);
     assert_non_null(strstr(
         out.p, "kapacitor_tasks_bytes{task=\"t\xef\xbf\xbd\",cluster_id=\"c\",host=\"h\",server_id=\"s\"} 42\n"));

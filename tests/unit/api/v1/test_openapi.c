@@ -253,7 +253,7 @@ static int start(void **cmocka_state)
     fclose(f);
     OK(kap_yaml_read(kap_buf_str(&text), NULL, &page, &err), &err);
     server = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
-    kap_api_routes(server, &api);
+    kap_api_add_routes(server, &api);
     return 0;
 }
 

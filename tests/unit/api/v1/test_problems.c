@@ -42,7 +42,7 @@ static int start(void **cmocka_state)
 {
     struct kap_error err;
     now_ns = 1500000000 * KAP_S;
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     api = member.api;
     api.clock = &test_clock;
     api.started_ns = now_ns;

@@ -34,7 +34,7 @@ static int tear_down(void **state)
 static void show(struct kap_buf *out, const struct kap_line_batch *b)
 {
     for (size_t i = 0; i < b->n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
         kap_buf_addf(out, "%s", p.name->s);
@@ -68,14 +68,14 @@ static enum kap_status parse_pieces(struct kap_str body, const struct kap_line_o
 {
     static struct kap_random r = { { 1, 2, 3, 4 } };
     const size_t most = 1 + kap_random_below(&r, 1 + kap_random_below(&r, body.n + 1));
-    kap_line_begin_pieces(parser, cache, &source, opts, b);
+    kap_line_begin_chunks(parser, cache, &source, opts, b);
     for (size_t at = 0, n; at < body.n; at += n) {
         n = kap_random_below(&r, most + 1);
         n = KAP_MIN(n, body.n - at);
         KAP_AUTO_FREE char *piece = kap_strndup(body.p + at, n); /* it is gone behind the call */
-        kap_line_piece(parser, kap_strn(piece, n));
+        kap_line_add_chunk(parser, kap_strn(piece, n));
     }
-    return kap_line_end_pieces(parser, err);
+    return kap_line_end_chunks(parser, err);
 }
 
 /* What comes out of a body, and the error. */
@@ -86,7 +86,7 @@ static char *parse(struct kap_str body, const char *precision, enum way way)
     struct kap_error err;
     const struct kap_line_options opts = { .unit_ns = kap_line_precision(kap_str(precision)),
                                            .now_ns = 1234567890,
-                                           .careful = way == CAREFUL,
+                                           .slow_path_only = way == CAREFUL,
                                            .portable = way == PORTABLE };
     const enum kap_status st = way == PIECES ? parse_pieces(body, &opts, &b, &err)
                                              : kap_line_parse(parser, cache, &source, body, &opts, &b, &err);
@@ -423,7 +423,7 @@ TEST_WITH(test_write_and_read, set_up, tear_down)
         if (kap_line_parse(parser, cache, &source, kap_buf_str(&line), &opts, &b, &err) != KAP_OK)
             fail_msg("%s", err.msg);
         assert_int_equal(b.n, 1);
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point q;
         kap_line_batch_point(&b, 0, &room, &q);
         assert_true(q.name == p.name && q.time_ns == p.time_ns && q.nfields == nfields);
@@ -518,7 +518,7 @@ TEST_WITH(test_bad_lines_are_left_out, set_up, tear_down)
     struct kap_buf out = { 0 };
     struct kap_error err;
     for (int careful = 0; careful < 2; careful++) {
-        opts.careful = careful;
+        opts.slow_path_only = careful;
         kap_buf_reset(&named);
         kap_buf_reset(&out);
         assert_int_equal(kap_line_parse(parser, cache, &source, body, &opts, &b, &err), KAP_EINVAL);
@@ -550,9 +550,9 @@ TEST_WITH(test_many_bad_lines, set_up, tear_down)
     assert_int_equal(named + more, 1000);
     assert_true(named > 20);
     struct kap_error in_pieces;
-    kap_line_begin_pieces(parser, cache, &source, &opts, &b);
-    kap_line_piece(parser, kap_buf_str(&body));
-    assert_int_equal(kap_line_end_pieces(parser, &in_pieces), KAP_EINVAL);
+    kap_line_begin_chunks(parser, cache, &source, &opts, &b);
+    kap_line_add_chunk(parser, kap_buf_str(&body));
+    assert_int_equal(kap_line_end_chunks(parser, &in_pieces), KAP_EINVAL);
     assert_string_equal(in_pieces.msg, err.msg);
     kap_line_batch_done(&b);
 }
@@ -567,11 +567,11 @@ TEST_WITH(test_unsigned, set_up, tear_down)
     same("m v=9223372036854775807u,w=9223372036854775808u,x=18446744073709551615u 1", "n",
          "m|v:int=9223372036854775807|w:int=9223372036854775807|x:int=9223372036854775807|1\n");
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=9223372036854775807u 1"), &opts, &b, &err), &err);
-    assert_true(!b.capped);
+    assert_true(!b.clamped_field);
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=1i,w=9223372036854775808u 1"), &opts, &b, &err), &err);
-    assert_string_equal(b.capped->s, "w");
+    assert_string_equal(b.clamped_field->s, "w");
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=1i 1"), &opts, &b, &err), &err);
-    assert_true(!b.capped);
+    assert_true(!b.clamped_field);
     kap_line_batch_done(&b);
 }
 
@@ -632,7 +632,7 @@ TEST_WITH(equal_sets_of_fields_share_a_shape, set_up, tear_down)
         for (size_t i = 10; set < 15 && i < 20; i++)
             assert_ptr_equal(b.points[i].shape, b.points[10].shape);
         show(&got, &b);
-        opts.careful = true;
+        opts.slow_path_only = true;
         assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
         show(&want, &b);
         assert_string_equal(got.p, want.p);

@@ -39,7 +39,7 @@ static enum kap_status unpack(struct member *m, struct kap_str packed, struct ka
 {
     const enum kap_status st = kap_packed_parse(m->parser, m->cache, &m->source, packed, &options, &m->batch, NULL);
     for (size_t i = 0; i < m->batch.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&m->batch, i, &room, &p);
         kap_line_write(lines, &p, 1);
@@ -159,7 +159,7 @@ TEST(a_name_beyond_the_limit_costs_its_point_alone)
     char *name = memmem(packed.p, packed.n, "other", 5);
     memcpy(name, "fresh", 5); /* which this process has never seen */
     kap_series_limit_names(there.cache, 1);
-    assert_non_null(kap_series_name(there.cache, KAP_STR("the last new name")));
+    assert_non_null(kap_series_intern_name(there.cache, KAP_STR("the last new name")));
     assert_int_not_equal(unpack(&there, kap_buf_str(&packed), &lines), KAP_OK);
     assert_string_equal(lines.p, "m v=1 1\nm v=3 3\n");
     member_done(&here);

@@ -46,7 +46,7 @@ static void add_sample(struct kap_buf *series, double value, int64_t time_ms)
 static void show(const struct kap_line_batch *batch, struct kap_buf *out)
 {
     for (size_t i = 0; i < batch->n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(batch, i, &room, &p);
         kap_line_write(out, &p, 1000000);
@@ -153,7 +153,7 @@ static enum kap_status lines_of_2(const struct kap_buf *body, size_t max, struct
 {
     KAP_AUTO_BUF struct kap_buf old = { .max = max };
     struct kap_error err;
-    const enum kap_status st = kap_remote_write_2(kap_buf_str(body), &old, counts, &err);
+    const enum kap_status st = kap_remote_write_convert_v2(kap_buf_str(body), &old, counts, &err);
     KAP_AUTO_BUF struct kap_buf direct = { 0 };
     if (st == KAP_OK)
         assert_int_equal(both_ways(kap_buf_str(&old), &direct, lines), KAP_OK);

@@ -49,11 +49,11 @@ static int64_t recall_points(size_t members, int64_t redundancy)
     struct kap_error err;
     OK(kap_engine_new(&(struct kap_engine_options){ .workers = 1 }, &o.opts.engine, &err), &err);
     kap_mutex_init(&o.lock, "input/order");
-    kap_mutex_init(&o.known_lock, "input/order:known");
-    cluster_input_recall_points(&o, START_NS + KAP_MINUTE);
-    const int64_t since_ns = kap_dedup_window_since(o.known);
-    kap_dedup_window_free(o.known);
-    kap_mutex_destroy(&o.known_lock);
+    kap_mutex_init(&o.window_lock, "input/order:known");
+    cluster_input_restore_window(&o, START_NS + KAP_MINUTE);
+    const int64_t since_ns = kap_dedup_window_since(o.window);
+    kap_dedup_window_free(o.window);
+    kap_mutex_destroy(&o.window_lock);
     kap_mutex_destroy(&o.lock);
     kap_input_log_close(o.opts.log);
     kap_engine_free(o.opts.engine);

@@ -30,7 +30,7 @@ static const char *lines_that_stay(void)
 {
     kap_buf_reset(&kept);
     for (size_t i = 0; i < batch.n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(&batch, i, &room, &p);
         p.time_ns -= NOW_NS;
@@ -326,13 +326,13 @@ static bool read_flag(void *flag)
 static struct kap_dedup_marker *receive_batch(struct kap_arrivals *member, struct kap_dedup_write *t, void *has_left)
 {
     struct kap_dedup_marker_writer w = { 0 };
-    *t = (struct kap_dedup_write){ KAP_ARRAY(struct kap_arrival, batch.n), KAP_ARRAY(struct kap_dedup_marker, batch.n),
-                                   batch.n, read_flag, has_left };
+    *t = (struct kap_dedup_write){ KAP_ARRAY(struct kap_dedup_key, batch.n),
+                                   KAP_ARRAY(struct kap_dedup_marker, batch.n), batch.n, read_flag, has_left };
     kap_hash_points(&batch, KAP_HASH_CURRENT, t->keys);
     (void)kap_arrivals_find_repeats(member, t);
     kap_arrivals_number_points(member, t, NOW_NS);
-    kap_dedup_markers_append(&w, t->marks, t->n / 2);
-    kap_dedup_markers_append(&w, t->marks + t->n / 2, t->n - t->n / 2);
+    kap_dedup_markers_append(&w, t->markers, t->n / 2);
+    kap_dedup_markers_append(&w, t->markers + t->n / 2, t->n - t->n / 2);
     struct kap_dedup_marker *marks = kap_dedup_markers_read(kap_buf_str(&w.bytes), batch.n);
     kap_buf_done(&w.bytes);
     return marks;
@@ -353,9 +353,9 @@ static size_t write_until_confirmed(struct kap_random *r, struct kap_dedup_windo
         for (size_t entries = is_last + kap_random_below(r, 3 - is_last); entries > 0; entries--) {
             parse(lines);
             if (marks)
-                memcpy(tickets[i].marks, marks, batch.n * sizeof *marks);
+                memcpy(tickets[i].markers, marks, batch.n * sizeof *marks);
             kap_dedup_window_add(k, &batch,
-                                 &(struct kap_dedup_window_entry){ NOW_NS, marks ? tickets[i].marks : NULL });
+                                 &(struct kap_dedup_window_entry){ NOW_NS, marks ? tickets[i].markers : NULL });
             counted += batch.n;
         }
         if (is_last || kap_random_below(r, 2))
@@ -529,7 +529,7 @@ static void check_while_forgetting(struct kap_random *r)
         kap_dedup_window_add(k, &batch, &(struct kap_dedup_window_entry){ position_ns });
         for (size_t i = 0, next = 0; i < f.n; i++) {
             int64_t *added = &added_ns[f.v[i].second][f.v[i].host][f.v[i].value];
-            const bool stays = next < batch.n && batch.points[next].first == given[i].first;
+            const bool stays = next < batch.n && batch.points[next].first_cell == given[i].first_cell;
             if (*added > kap_dedup_window_since(k) && *added < position_ns)
                 assert_false(stays);
             if (*added == 0)

@@ -19,12 +19,12 @@ static void note_answer_and_stop(void *member, enum kap_status status, const cha
 static struct cluster_input_write *commit_write(struct kap_cluster_input *o)
 {
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-    struct cluster_input_item *item = cluster_input_item_new(ITEM_ANSWER, KAP_STR(""));
+    struct cluster_input_item *item = cluster_input_item_new(ITEM_COMMITTED, KAP_STR(""));
     kap_buf_addc(&w->bytes, CLUSTER_INPUT_PACKED);
-    w->points = w->w.points = 1;
+    w->points = w->proposal.points = 1;
     o->write_bytes += w->bytes.n;
     item->committed = w;
-    cluster_input_queue(o, item);
+    cluster_input_queue_item(o, item);
     return w;
 }
 
@@ -35,22 +35,22 @@ static void answer_writes(struct member *m, bool is_abandoned)
     *m = (struct member){ .order = { .is_posted = true,
                                      .merge.is_abandoned = is_abandoned,
                                      .has_items = PTHREAD_COND_INITIALIZER,
-                                     .has_room = PTHREAD_COND_INITIALIZER } };
+                                     .write_completed = PTHREAD_COND_INITIALIZER } };
     TAILQ_INIT(&o->proposed);
     kap_mutex_init(&o->lock, "input/order");
-    kap_mutex_init(&o->known_lock, "input/order:known");
+    kap_mutex_init(&o->window_lock, "input/order:known");
     (void)commit_write(o);
     struct cluster_input_write *w = commit_write(o);
-    w->w.patience_ns = KAP_S;
+    w->proposal.timeout_ns = KAP_S;
     w->client = KAP_NEW(struct cluster_input_client);
-    *w->client = (struct cluster_input_client){ .done = note_answer_and_stop, .ctx = m, .left = 1 };
-    (void)cluster_input_apply_all(o);
+    *w->client = (struct cluster_input_client){ .done = note_answer_and_stop, .ctx = m, .pending_writes = 1 };
+    (void)cluster_input_run_apply_thread(o);
 }
 
 static void end_member(struct member *m)
 {
     assert_int_equal(m->order.write_bytes, 0);
-    kap_mutex_destroy(&m->order.known_lock);
+    kap_mutex_destroy(&m->order.window_lock);
     kap_mutex_destroy(&m->order.lock);
 }
 
@@ -74,7 +74,7 @@ TEST(a_client_is_refused_and_a_datagram_is_proposed_again)
     cluster_input_add_trailer(&m.order, datagram);
     assert_true(datagram->bytes.p[0] & CLUSTER_INPUT_RESENT);
     assert_true(cluster_input_remove_trailer(&m.order, datagram));
-    cluster_input_answer(&m.order, datagram, true);
+    cluster_input_complete_write(&m.order, datagram, true);
     end_member(&m);
 }
 

@@ -6,50 +6,52 @@
 
 enum { OLD_RUN = 1, NEW_RUN = 2, OLD_GRAPH = 10, NEW_GRAPH = 20 };
 
-static const struct kap_task_here running = { .presence = KAP_TASK_PRESENT, .run_ns = NEW_RUN, .graph = NEW_GRAPH };
-static const struct kap_task_here reloading = { .presence = KAP_TASK_ABSENT, .run_ns = NEW_RUN, .starts = true };
+static const struct kap_task_replica running = { .status = KAP_TASK_PRESENT,
+                                                 .run_ns = NEW_RUN,
+                                                 .fingerprint = NEW_GRAPH };
+static const struct kap_task_replica reloading = { .status = KAP_TASK_ABSENT, .run_ns = NEW_RUN, .is_starting = true };
 
-static void expect(struct presence got, enum kap_replica_status presence, bool starts)
+static void expect(struct replica_report got, enum kap_replica_status presence, bool starts)
 {
-    assert_int_equal(got.presence, presence);
-    assert_int_equal(got.starts, starts);
+    assert_int_equal(got.status, presence);
+    assert_int_equal(got.is_starting, starts);
 }
 
 TEST(a_replica_of_the_same_run_gives_its_state)
 {
-    expect(transfer_replica_status(running, NEW_RUN, NEW_GRAPH), KAP_TASK_PRESENT, false);
-    expect(transfer_replica_status(running, 0, 0), KAP_TASK_PRESENT, false);
-    expect(transfer_replica_status(reloading, NEW_RUN, NEW_GRAPH), KAP_TASK_ABSENT, true);
+    expect(transfer_report_replica(running, NEW_RUN, NEW_GRAPH), KAP_TASK_PRESENT, false);
+    expect(transfer_report_replica(running, 0, 0), KAP_TASK_PRESENT, false);
+    expect(transfer_report_replica(reloading, NEW_RUN, NEW_GRAPH), KAP_TASK_ABSENT, true);
 }
 
 TEST(a_member_that_lacks_a_change_waits_for_the_state_also_during_the_reload)
 {
-    expect(transfer_replica_status(running, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
-    expect(transfer_replica_status(reloading, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
+    expect(transfer_report_replica(running, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
+    expect(transfer_report_replica(reloading, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT, true);
 }
 
 TEST(nobody_waits_for_a_member_without_the_task)
 {
-    expect(transfer_replica_status((struct kap_task_here){ KAP_TASK_ABSENT }, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT,
+    expect(transfer_report_replica((struct kap_task_replica){ KAP_TASK_ABSENT }, OLD_RUN, OLD_GRAPH), KAP_TASK_ABSENT,
            false);
 }
 
 TEST(a_member_waits_for_a_standby_that_has_not_noticed_the_failure_yet)
 {
     const struct contender empty = { true, 0 }, older = { true, 1 }, newer = { true, 2 }, not_placed = { false, 2 };
-    assert_int_equal(transfer_precedence(empty, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
-    assert_int_equal(transfer_precedence(older, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
-    assert_int_equal(transfer_precedence(newer, older, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
-    assert_int_equal(transfer_precedence(newer, newer, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
-    assert_int_equal(transfer_precedence(empty, not_placed, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
+    assert_int_equal(transfer_decide_precedence(empty, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
+    assert_int_equal(transfer_decide_precedence(older, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
+    assert_int_equal(transfer_decide_precedence(newer, older, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
+    assert_int_equal(transfer_decide_precedence(newer, newer, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
+    assert_int_equal(transfer_decide_precedence(empty, not_placed, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
 }
 
 TEST(two_members_that_seek_never_both_give_way)
 {
     for (unsigned i = 0; i < 16; i++) {
         const struct contender a = { i & 1, i >> 1 & 1 }, b = { i & 4, i >> 3 };
-        const enum transfer_precedence ab = transfer_precedence(a, b, KAP_TASK_AWAITING_STATE),
-                                       ba = transfer_precedence(b, a, KAP_TASK_AWAITING_STATE);
+        const enum transfer_precedence ab = transfer_decide_precedence(a, b, KAP_TASK_AWAITING_STATE),
+                                       ba = transfer_decide_precedence(b, a, KAP_TASK_AWAITING_STATE);
         assert_int_equal(ab == TRANSFER_GIVES_WAY, ba == TRANSFER_GOES_FIRST);
         assert_int_equal(ab == TRANSFER_GIVES_WAY,
                          !a.is_placed && (b.saved_ns > a.saved_ns || (b.is_placed && b.saved_ns == a.saved_ns)));
@@ -64,7 +66,7 @@ TEST(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge)
     } rows[] = { { 90, 99, 0 }, { 90, 100, 100 }, { 90, 120, 100 }, { 110, 120, 110 }, { 90, 0, 90 } };
     for (size_t i = 0; i < KAP_COUNT(rows); i++) {
         struct kap_saved_task copy = { .position_ns = rows[i].position, .input_ns = rows[i].input };
-        assert_int_equal(transfer_place_copy(&copy, 100) ? copy.position_ns : 0, rows[i].placed);
+        assert_int_equal(transfer_fit_checkpoint(&copy, 100) ? copy.position_ns : 0, rows[i].placed);
     }
 }
 

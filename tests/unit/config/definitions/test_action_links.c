@@ -14,7 +14,7 @@ static struct kap_silences *silences;
 static struct kap_topics *topics;
 static struct kap_arena *arena;
 static struct kap_error err;
-static char token[KAP_ACTION_LINK_TOKEN + 1];
+static char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
 static struct kap_action_link answer, got;
 
 static int64_t now(void *ctx)
@@ -26,7 +26,7 @@ static const struct kap_clock clock_of_test = { .wall_ns = now, .mono_ns = now }
 static int start(void **cmocka_state)
 {
     kap_log_set_level(KAP_LOG_OFF);
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     silences = kap_silences_new();
     topics = kap_topics_new(&(struct kap_topics_options){ .clock = &clock_of_test });
@@ -73,7 +73,7 @@ TEST_WITH(keys_are_replaced, start, stop)
     assert_true(kap_action_link_sign(users, &answer, 100 + 29 * DAY_S, token));
     assert_int_equal(answer.key, first);
     struct kap_action_link later = answer;
-    char another[KAP_ACTION_LINK_TOKEN + 1];
+    char another[KAP_ACTION_LINK_TOKEN_LEN + 1];
     assert_false(kap_action_link_sign(users, &later, 100 + 31 * DAY_S, another));
     assert_int_not_equal(later.key, first);
     assert_true(is_valid(100 + 31 * DAY_S)); /* the former key is still valid */
@@ -93,7 +93,8 @@ TEST_WITH(all_links_can_be_ended, start, stop)
 
 static struct kap_action_link_state state(void)
 {
-    return kap_action_link_state(users, silences, topics, KAP_STR("disk"), KAP_STR("db"), 100 * INT64_C(1000000000));
+    return kap_action_link_get_state(users, silences, topics, KAP_STR("disk"), KAP_STR("db"),
+                                     100 * INT64_C(1000000000));
 }
 
 /* Also by users of the console, and when the alert is released again. */
@@ -110,16 +111,16 @@ TEST_WITH(each_answer_changes_the_state, start, stop)
     OK(kap_silence_read(json, 1, &s, &err), &err);
     json_decref(json);
     kap_silences_put(silences, &s);
-    assert_int_not_equal(state().taken, was.taken);
-    assert_int_equal(state().silenced, was.silenced);
+    assert_int_not_equal(state().ack_hash, was.ack_hash);
+    assert_int_equal(state().silence_count, was.silence_count);
     kap_silences_drop(silences, KAP_STR("x"));
-    assert_int_equal(state().taken, was.taken);
-    OK(kap_action_link_count(users, alert, false, 100, &err), &err);
-    assert_int_not_equal(state().taken, was.taken);
+    assert_int_equal(state().ack_hash, was.ack_hash);
+    OK(kap_action_link_count_use(users, alert, false, 100, &err), &err);
+    assert_int_not_equal(state().ack_hash, was.ack_hash);
     was = state();
-    OK(kap_action_link_count(users, alert, true, 100, &err), &err);
-    assert_int_equal(state().taken, was.taken);
-    assert_int_equal(state().silenced, was.silenced + 1);
+    OK(kap_action_link_count_use(users, alert, true, 100, &err), &err);
+    assert_int_equal(state().ack_hash, was.ack_hash);
+    assert_int_equal(state().silence_count, was.silence_count + 1);
 }
 
 /* Neither keys nor counts are users, tokens of subscriptions, or kept for ever. */
@@ -130,10 +131,10 @@ TEST_WITH(entries_are_no_users, start, stop)
     size_t n;
     (void)kap_action_link_sign(users, &answer, 100, token);
     OK(kap_action_link_keys_store(users, 100, &err), &err);
-    OK(kap_action_link_count(users, 7, false, 100, &err), &err);
+    OK(kap_action_link_count_use(users, 7, false, 100, &err), &err);
     OK(kap_users_list(users, KAP_STR(""), 0, -1, arena, &list, &n, &err), &err);
     assert_int_equal(n, 0);
-    kap_users_tokens(users, arena, &tokens, &n);
+    kap_users_list_subscriptions(users, arena, &tokens, &n);
     assert_int_equal(n, 0);
     assert_false(kap_users_has_admin(users));
     OK(kap_action_link_keys_store(users, 100 + 60 * DAY_S, &err), &err);

@@ -30,7 +30,7 @@ static void remove_one(void *ctx, struct kap_str id)
 }
 
 static const struct kap_definition_type type = { .service = "test",
-                                                 .unusable = "cannot use it",
+                                                 .unusable_message = "cannot use it",
                                                  .parse = parse,
                                                  .apply = apply,
                                                  .discard = kap_free,
@@ -38,7 +38,7 @@ static const struct kap_definition_type type = { .service = "test",
 
 static int set_up(void **state)
 {
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     return 0;
 }
 

@@ -39,7 +39,7 @@ static int setup(void **state)
     close(fd);
     const struct kap_config_args args = { .path = s->path, .env = env, .handlers = kap_handler_types };
     OK(kap_config_load(&args, &s->config, &err), &err);
-    s->definitions = kap_definitions_memory();
+    s->definitions = kap_definitions_memory_new();
     open_overrides(s);
     *state = s;
     return 0;

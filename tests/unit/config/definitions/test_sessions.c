@@ -12,7 +12,7 @@ static char token[KAP_SESSION_TOKEN + 1];
 static int start(void **cmocka_state)
 {
     kap_log_set_level(KAP_LOG_OFF);
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
     OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("bob") }, KAP_STR("pw"), &err), &err);
@@ -119,7 +119,7 @@ TEST_WITH(what_is_stored_opens_nothing_and_is_no_user, start, stop)
     OK(kap_definitions_each(definitions, KAP_DEFINITION_USER, look, NULL, &err), &err);
     OK(kap_users_list(users, KAP_STR(""), 0, -1, arena, &list, &n, &err), &err);
     assert_int_equal(n, 1);
-    kap_users_tokens(users, arena, &tokens, &n);
+    kap_users_list_subscriptions(users, arena, &tokens, &n);
     assert_int_equal(n, 0);
     OK(kap_session_begin(users, KAP_STR("bob"), 300, 400, token, &err), &err); /* clears the first one away */
     OK(kap_definitions_each(definitions, KAP_DEFINITION_USER, count, &stored, &err), &err);

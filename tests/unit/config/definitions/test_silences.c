@@ -22,7 +22,7 @@ static void take_id(void *ctx, const struct kap_silence *s)
 
 TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
 {
-    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_definitions *store = kap_definitions_memory_new();
     struct kap_silences *all = kap_silences_new();
     struct kap_stored_silences *silences;
     struct kap_error err;
@@ -45,7 +45,7 @@ TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
     assert_null(strstr(warned.p, "silence=works"));
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
     KAP_AUTO_BUF struct kap_buf holding = { 0 };
-    kap_silences_holding(all, ev, NULL, kap_clock_wall(&kap_clock_system), take_id, &holding);
+    kap_silences_each_matching(all, ev, NULL, kap_clock_wall(&kap_clock_system), take_id, &holding);
     STR_EQ(kap_buf_str(&holding), "wide");
     kap_event_unref(ev);
     kap_stored_silences_free(silences);
@@ -66,7 +66,7 @@ static enum kap_status put(struct kap_stored_silences *to, const char *id, int64
 
 TEST(one_that_outlasts_the_clock_can_be_stored)
 {
-    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_definitions *store = kap_definitions_memory_new();
     struct kap_silences *all = kap_silences_new();
     struct kap_stored_silences *silences;
     struct kap_silence s;
@@ -85,7 +85,7 @@ TEST(one_that_outlasts_the_clock_can_be_stored)
 
 TEST(ended_ones_make_room)
 {
-    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_definitions *store = kap_definitions_memory_new();
     struct kap_silences *all = kap_silences_new();
     struct kap_stored_silences *silences;
     struct kap_error err;

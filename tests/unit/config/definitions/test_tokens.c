@@ -25,7 +25,7 @@ static bool is_valid(int64_t now_ns)
 
 static int start(void **cmocka_state)
 {
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
     OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);

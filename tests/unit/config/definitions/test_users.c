@@ -14,7 +14,7 @@ static struct kap_error err;
 static int start(void **cmocka_state)
 {
     kap_log_set_level(KAP_LOG_OFF);
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     OK(kap_users_new(definitions, COST, &users, &err), &err);
     return 0;
@@ -43,17 +43,17 @@ static void reopen(void)
 TEST_WITH(a_password_is_checked_once_and_then_remembered, start, stop)
 {
     create("bob", "secret", false, KAP_PERMIT_API);
-    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("Secret")));
-    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("Secret")));
-    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("")));
-    assert_false(kap_users_check(users, KAP_STR("bob"), kap_strn("secret\0x", 8)));
-    assert_false(kap_users_check(users, KAP_STR("nobody"), KAP_STR("secret")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("Secret")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("Secret")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), kap_strn("secret\0x", 8)));
+    assert_false(kap_users_check_password(users, KAP_STR("nobody"), KAP_STR("secret")));
     reopen();
-    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("secret")));
 }
 
 TEST_WITH(what_is_stored_is_no_password, start, stop)
@@ -114,11 +114,11 @@ TEST_WITH(changes_take_effect_at_once, start, stop)
 {
     struct kap_user u;
     create("bob", "old", false, KAP_PERMIT_WRITE);
-    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("old")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old")));
     OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new") }, &err), &err);
-    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("old")));
-    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("old")));
-    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("new")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("old")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("new")));
     OK(kap_users_get(users, KAP_STR("bob"), arena, &u, &err), &err);
     assert_int_equal(u.permissions, KAP_PERMIT_WRITE);
 
@@ -153,7 +153,7 @@ TEST_WITH(lists_are_sorted_and_cut, start, stop)
     create("carl", "x", false, KAP_PERMIT_NONE);
     create("anna", "x", true, KAP_PERMIT_NONE);
     create("bob", "x", false, KAP_PERMIT_NONE);
-    OK(kap_users_grant(users, KAP_STR("token"), KAP_STR("db"), &err), &err);
+    OK(kap_users_grant_subscription(users, KAP_STR("token"), KAP_STR("db"), &err), &err);
     OK(kap_users_list(users, KAP_STR(""), 1, 1, arena, &list, &n, &err), &err);
     assert_int_equal(n, 1);
     STR_EQ(list[0].name, "bob");
@@ -168,19 +168,19 @@ TEST_WITH(tokens_belong_to_a_database_and_are_no_users, start, stop)
     struct kap_str db, *tokens;
     struct kap_user u;
     size_t n;
-    OK(kap_users_grant(users, KAP_STR("t2"), KAP_STR("telegraf"), &err), &err);
-    OK(kap_users_grant(users, KAP_STR("t1"), KAP_STR("other"), &err), &err);
-    assert_true(kap_users_token(users, KAP_STR("t2"), arena, &db));
+    OK(kap_users_grant_subscription(users, KAP_STR("t2"), KAP_STR("telegraf"), &err), &err);
+    OK(kap_users_grant_subscription(users, KAP_STR("t1"), KAP_STR("other"), &err), &err);
+    assert_true(kap_users_find_subscription(users, KAP_STR("t2"), arena, &db));
     STR_EQ(db, "telegraf");
     FAILS(kap_users_get(users, KAP_STR("_sub:t2"), arena, &u, &err), &err, "no user exists");
-    assert_false(kap_users_check(users, KAP_STR("_sub:t2"), KAP_STR("")));
+    assert_false(kap_users_check_password(users, KAP_STR("_sub:t2"), KAP_STR("")));
     reopen();
-    kap_users_tokens(users, arena, &tokens, &n);
+    kap_users_list_subscriptions(users, arena, &tokens, &n);
     assert_int_equal(n, 2);
     STR_EQ(tokens[0], "t1");
-    OK(kap_users_revoke(users, KAP_STR("t2"), &err), &err);
-    assert_false(kap_users_token(users, KAP_STR("t2"), arena, &db));
-    assert_int_not_equal(kap_users_grant(users, KAP_STR("a b"), KAP_STR("x"), &err), KAP_OK);
+    OK(kap_users_revoke_subscription(users, KAP_STR("t2"), &err), &err);
+    assert_false(kap_users_find_subscription(users, KAP_STR("t2"), arena, &db));
+    assert_int_not_equal(kap_users_grant_subscription(users, KAP_STR("a b"), KAP_STR("x"), &err), KAP_OK);
 }
 
 TEST_WITH(damaged_entries_are_left_out, start, stop)

@@ -179,7 +179,7 @@ TEST(hours_with_points_are_cached_for_their_server)
     begin(&r, answers, KAP_COUNT(answers), 2);
     begin(&other, others, KAP_COUNT(others), 2);
     assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-past-XXXXXX")));
-    r.query.folder = other.query.folder = folder;
+    r.query.cache_folder = other.query.cache_folder = folder;
     reads(&r, "m,h=a v=1,w=1i 1577844010\n");
     reads(&r, "m,h=a v=1,w=1i 1577844010\nm,h=a v=2,w=2i 1577847600\n");
     reads(&r, "m,h=a v=1,w=1i 1577844010\nm,h=a v=2,w=2i 1577847600\n");
@@ -276,7 +276,7 @@ static void selects(const char *script, const char *want)
     kap_past_sources_add(&sources, g, &(struct kap_dbrp){ KAP_STR("d"), KAP_STR("r") }, 1);
     assert_int_equal(sources.n, 1);
     r.query.sources = sources.v;
-    kap_influxdb_only_read(r.query.influxdb); /* so the query has to be one that can be parsed */
+    kap_influxdb_set_read_only(r.query.influxdb); /* so the query has to be one that can be parsed */
     reads(&r, "");
     KAP_AUTO_FREE char *whole = kap_asprintf("time < 1577847600000000000 %s%sGROUP BY *", want, *want ? " " : "");
     asked(&r, 1, whole);

@@ -84,7 +84,7 @@ static enum kap_shared_call_outcome finish_once(struct kap_shared_call *call, co
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_error err;
     int64_t queried_ns;
-    taken_midway = kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err);
+    taken_midway = kap_engine_export_state(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err);
     return KAP_SHARED_CALL_RAN;
 }
 
@@ -239,7 +239,7 @@ TEST(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once)
     const struct server_answer ok = { .status = 200, .body = ROW };
     atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
     open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
-    kap_engine_begin_order(t.engine, no_tick, NULL);
+    kap_engine_begin_ordered_input(t.engine, no_tick, NULL);
     pthread_mutex_lock(&t.server.lock); /* The server does not respond meanwhile. */
     atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
     while (!has_begun)
@@ -270,7 +270,7 @@ TEST(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin)
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, 0,
                          (struct kap_batch_past){ .queried_ns = at("2020-01-01T00:00:01Z") }, &err),
        &err);
-    OK(kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
+    OK(kap_engine_export_state(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
     assert_int_equal(queried_ns, at("2020-01-01T00:00:01Z"));
     close_all();
 }
@@ -317,7 +317,7 @@ TEST(no_state_is_taken_in_the_middle_of_an_answer)
     atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
     (void)wait_for(1);
     assert_int_equal(taken_midway, KAP_ESTATE);
-    OK(kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
+    OK(kap_engine_export_state(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
     assert_int_equal(queried_ns, at("2020-01-01T00:00:20Z") - 1);
     close_all();
 }
@@ -489,7 +489,7 @@ TEST(the_clock_of_a_cluster_stays_back_and_ticks_are_asked_for_anew)
     char first_name[sizeof latest_name];
     atomic_store(&now_ns, at("2020-01-01T00:00:53Z"));
     open_all("batch|query('SELECT v FROM d.r.m').period(1m).every(1m).align()", &ok, 1);
-    kap_engine_begin_order(t.engine, no_tick, NULL);
+    kap_engine_begin_ordered_input(t.engine, no_tick, NULL);
     atomic_store(&now_ns, at("2020-01-01T00:01:00Z"));
     (void)wait_for(1);
     memcpy(first_name, latest_name, sizeof first_name);

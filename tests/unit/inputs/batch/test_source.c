@@ -62,15 +62,15 @@ TEST(ticks_are_the_same_on_every_member)
     struct kap_batch_source *s = source(every_5m);
     const int64_t anchor = at("2020-01-01T00:00:07Z");
     int64_t due;
-    assert_true(kap_batch_source_due(s, anchor, at("2019-12-31T23:50:07Z"), &due));
+    assert_true(kap_batch_source_next_live_tick(s, anchor, at("2019-12-31T23:50:07Z"), &due));
     assert_int_equal(due, at("2019-12-31T23:55:07Z"));
-    assert_true(kap_batch_source_due(s, anchor, anchor - 1, &due));
+    assert_true(kap_batch_source_next_live_tick(s, anchor, anchor - 1, &due));
     assert_int_equal(due, anchor);
-    assert_true(kap_batch_source_due(s, anchor, anchor, &due));
+    assert_true(kap_batch_source_next_live_tick(s, anchor, anchor, &due));
     assert_int_equal(due, at("2020-01-01T00:05:07Z"));
-    assert_true(kap_batch_source_due(s, anchor, at("2020-01-01T00:05:07Z"), &due));
+    assert_true(kap_batch_source_next_live_tick(s, anchor, at("2020-01-01T00:05:07Z"), &due));
     assert_int_equal(due, at("2020-01-01T00:10:07Z"));
-    assert_true(kap_batch_source_due(s, anchor, at("2020-01-01T03:04:59Z"), &due));
+    assert_true(kap_batch_source_next_live_tick(s, anchor, at("2020-01-01T03:04:59Z"), &due));
     assert_int_equal(due, at("2020-01-01T03:05:07Z"));
     done(s);
 }
@@ -80,12 +80,13 @@ TEST(align_moves_the_schedule_and_offset_the_range)
     struct kap_batch_source *s = source(aligned_with_offset);
     struct kap_buf text = { 0 };
     int64_t tick;
-    assert_true(kap_batch_source_due(s, 0, at("2020-01-01T00:02:00Z"), &tick));
+    assert_true(kap_batch_source_next_live_tick(s, 0, at("2020-01-01T00:02:00Z"), &tick));
     assert_int_equal(tick, at("2020-01-01T00:05:00Z"));
-    assert_int_equal(kap_batch_source_text(s, tick, &text), at("2020-01-01T00:03:00Z"));
+    assert_int_equal(kap_batch_source_write_query(s, tick, &text), at("2020-01-01T00:03:00Z"));
     STR_EQ(kap_buf_str(&text),
            "SELECT v FROM d.r.m WHERE time >= '2019-12-31T23:53:00Z' AND time < '2020-01-01T00:03:00Z'");
-    assert_true(kap_batch_source_next(s, at("2020-01-01T00:02:00Z"), &tick)); /* a range of the past: rounded */
+    assert_true(
+        kap_batch_source_next_past_tick(s, at("2020-01-01T00:02:00Z"), &tick)); /* a range of the past: rounded */
     assert_int_equal(tick, at("2020-01-01T00:05:00Z"));
     kap_buf_done(&text);
     done(s);
@@ -95,7 +96,7 @@ TEST(cron_knows_no_anchor)
 {
     struct kap_batch_source *s = source(noon);
     int64_t due;
-    assert_true(kap_batch_source_due(s, at("2020-01-01T07:00:00Z"), at("2020-01-01T12:00:00Z"), &due));
+    assert_true(kap_batch_source_next_live_tick(s, at("2020-01-01T07:00:00Z"), at("2020-01-01T12:00:00Z"), &due));
     assert_int_equal(due, at("2020-01-02T12:00:00Z"));
     done(s);
 }
@@ -152,7 +153,7 @@ TEST(cron_and_every_make_up_for_ten_ticks_or_a_minute)
 static int64_t read_bound(const struct kap_batch_source *s, int64_t tick_ns, const char *comparison)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_batch_source_text(s, tick_ns, &text);
+    kap_batch_source_write_query(s, tick_ns, &text);
     char *time = strchr(strstr(text.p, comparison), '\'') + 1;
     *strchr(time, '\'') = '\0';
     return at(time);
@@ -173,7 +174,7 @@ static void check_daily_ranges(struct kap_random *r)
     int64_t tick_ns = (z.change.at_s - 5 * DAY_S) * KAP_S, stops_ns[11];
     for (int i = 0; i < (int)KAP_COUNT(stops_ns); i++) {
         const int64_t progress_ns = kap_batch_source_progress(s, 0, tick_ns);
-        assert_true(kap_batch_source_next(s, tick_ns, &tick_ns));
+        assert_true(kap_batch_source_next_past_tick(s, tick_ns, &tick_ns));
         const int64_t start_ns = read_bound(s, tick_ns, ">="), stop_ns = stops_ns[i] = read_bound(s, tick_ns, "<");
         assert_true(stop_ns <= tick_ns && progress_ns <= stop_ns && progress_ns - q.period_ns <= start_ns);
         assert_int_equal(kap_batch_source_time(s, tick_ns), stop_ns);

@@ -56,14 +56,14 @@ TEST(each_value_is_a_point)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_collectd *c = make("none");
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input taken = { 0 };
     add_values(&b);
     add_text(&b, 4, "");
     add_text(&b, 5, "free");
     add(&b, 6, "\x00\x01\x01\x00\x00\x00\x00\x00\x00\xf8\x7f", 11); /* NaN: not known */
     add(&b, 6, "\x00\x01\x01\x00\x00\x00\x00\x00\x00\x00\x40", 11);
-    assert_int_equal(kap_collectd_take(c, kap_buf_str(&b), 1, &taken), b.n);
-    assert_int_equal(taken.wrong, 0);
+    assert_int_equal(kap_collectd_parse(c, kap_buf_str(&b), 1, &taken), b.n);
+    assert_int_equal(taken.invalid, 0);
     STR_EQ(kap_buf_str(&taken.lines),
            "interface_rx,host=web1,instance=eth0,type=if_three value=5 1500000000500000000\n"
            "interface_tx,host=web1,instance=eth0,type=if_three value=1.5 1500000000500000000\n"
@@ -99,9 +99,9 @@ TEST(what_is_encrypted_is_read_at_every_level)
     add_encrypted(&b, &parts);
     for (size_t i = 0; i < KAP_COUNT(levels); i++) {
         struct kap_collectd *c = make(levels[i]);
-        struct kap_taken taken = { 0 };
-        (void)kap_collectd_take(c, kap_buf_str(&b), 1, &taken);
-        assert_int_equal(taken.wrong, 0);
+        struct kap_parsed_input taken = { 0 };
+        (void)kap_collectd_parse(c, kap_buf_str(&b), 1, &taken);
+        assert_int_equal(taken.invalid, 0);
         assert_non_null(strstr(kap_buf_str(&taken.lines).p, "interface_rx,host=web1"));
         kap_buf_done(&taken.lines);
         kap_collectd_free(c);
@@ -114,15 +114,15 @@ TEST(what_is_cut_short_or_not_signed_is_wrong)
     struct kap_collectd *none = make("none"), *sign = make("sign");
     add_values(&b);
     for (size_t n = 1; n < b.n; n++) {
-        struct kap_taken taken = { 0 };
-        (void)kap_collectd_take(none, kap_strn(b.p, n), 1, &taken);
+        struct kap_parsed_input taken = { 0 };
+        (void)kap_collectd_parse(none, kap_strn(b.p, n), 1, &taken);
         assert_int_equal(taken.lines.n, 0);
         kap_buf_done(&taken.lines);
     }
-    struct kap_taken taken = { 0 };
-    (void)kap_collectd_take(sign, kap_buf_str(&b), 1, &taken);
+    struct kap_parsed_input taken = { 0 };
+    (void)kap_collectd_parse(sign, kap_buf_str(&b), 1, &taken);
     assert_int_equal(taken.lines.n, 0);
-    assert_string_equal(taken.why.msg, "values are not signed");
+    assert_string_equal(taken.first_error.msg, "values are not signed");
     kap_collectd_free(none);
     kap_collectd_free(sign);
 }

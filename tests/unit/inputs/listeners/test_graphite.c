@@ -41,10 +41,10 @@ TEST(templates_report_what_the_parts_of_a_path_are)
         { "a,x 1\n\n", "a\\,x,region=eu,zone=z value=1 42\n" },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
-        struct kap_taken taken = { 0 };
-        assert_int_equal(kap_graphite_take(g, kap_str(cases[i].in), 42, &taken), strlen(cases[i].in));
+        struct kap_parsed_input taken = { 0 };
+        assert_int_equal(kap_graphite_parse(g, kap_str(cases[i].in), 42, &taken), strlen(cases[i].in));
         STR_EQ(kap_buf_str(&taken.lines), cases[i].out);
-        assert_int_equal(taken.wrong, 0);
+        assert_int_equal(taken.invalid, 0);
         kap_buf_done(&taken.lines);
     }
     kap_graphite_free(g);
@@ -54,13 +54,13 @@ TEST(wrong_lines_are_counted_and_the_others_taken)
 {
     const struct kap_graphite_config c = config();
     struct kap_graphite *g;
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input taken = { 0 };
     struct kap_error err;
     OK(kap_graphite_new(&c, &g, &err), &err);
     const struct kap_str in = KAP_STR("a\na b\na nan\na 1 x\na 1 1e300\na 1 1\nrest");
-    assert_int_equal(kap_graphite_take(g, in, 42, &taken), in.n - 4);
-    assert_int_equal(taken.wrong, 5);
-    assert_string_equal(taken.why.msg, "received \"a\" which doesn't have required fields");
+    assert_int_equal(kap_graphite_parse(g, in, 42, &taken), in.n - 4);
+    assert_int_equal(taken.invalid, 5);
+    assert_string_equal(taken.first_error.msg, "received \"a\" which doesn't have required fields");
     STR_EQ(kap_buf_str(&taken.lines), "a,region=eu,zone=z value=1 1000000000\n");
     kap_buf_done(&taken.lines);
     kap_graphite_free(g);

@@ -8,13 +8,13 @@
 
 static void check(struct kap_str in, size_t used, const char *lines, const char *reply, size_t wrong)
 {
-    struct kap_taken taken = { 0 };
-    assert_int_equal(kap_opentsdb_take(NULL, in, 1, &taken), used);
+    struct kap_parsed_input taken = { 0 };
+    assert_int_equal(kap_opentsdb_parse(NULL, in, 1, &taken), used);
     STR_EQ(kap_buf_str(&taken.lines), lines);
-    STR_EQ(kap_buf_str(&taken.reply), reply);
-    assert_int_equal(taken.wrong, wrong);
+    STR_EQ(kap_buf_str(&taken.response), reply);
+    assert_int_equal(taken.invalid, wrong);
     kap_buf_done(&taken.lines);
-    kap_buf_done(&taken.reply);
+    kap_buf_done(&taken.response);
 }
 
 #define NO_CONTENT "HTTP/1.1 204 No Content\r\nContent-Length: 0\r\n\r\n"
@@ -51,16 +51,16 @@ static void check_request(const char *head, struct kap_str body, const char *lin
 static void refused(struct kap_str body)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    struct kap_taken taken = { 0 };
+    struct kap_parsed_input taken = { 0 };
     kap_buf_addf(&b, "POST /api/put HTTP/1.1\r\nContent-Length: %zu\r\n\r\n%.*s", body.n, KAP_STR_ARG(body));
-    assert_int_equal(kap_opentsdb_take(NULL, kap_buf_str(&b), 1, &taken), b.n);
+    assert_int_equal(kap_opentsdb_parse(NULL, kap_buf_str(&b), 1, &taken), b.n);
     assert_int_equal(taken.lines.n, 0);
-    assert_int_equal(taken.wrong, 1);
-    assert_non_null(strstr(taken.reply.p, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json"));
-    assert_non_null(strstr(taken.reply.p, "{\"error\":{\"code\":400,\"message\":\""));
-    assert_non_null(strstr(taken.reply.p, taken.why.msg));
+    assert_int_equal(taken.invalid, 1);
+    assert_non_null(strstr(taken.response.p, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json"));
+    assert_non_null(strstr(taken.response.p, "{\"error\":{\"code\":400,\"message\":\""));
+    assert_non_null(strstr(taken.response.p, taken.first_error.msg));
     kap_buf_done(&taken.lines);
-    kap_buf_done(&taken.reply);
+    kap_buf_done(&taken.response);
 }
 
 TEST(requests_hold_a_point_or_a_list)

@@ -31,7 +31,7 @@ static struct kap_udp_stats wait_for(struct kap_udp *u, int64_t points, int64_t 
 {
     struct kap_udp_stats s = { 0 };
     for (int i = 0; i < 20000; i++) {
-        kap_udp_each(u, copy_stats, &s);
+        kap_udp_visit_stats(u, copy_stats, &s);
         if (s.points_tx == points && s.points_parse_fail == failures)
             return s;
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
@@ -63,7 +63,7 @@ TEST(bad_lines_of_a_datagram_cost_themselves)
     assert_int_equal(stats.bytes_rx, 16 + 17 + 7);
     kap_engine_drain(engine);
     int64_t points = 0;
-    kap_engine_ingress(engine, count, &points);
+    kap_engine_each_ingress(engine, count, &points);
     assert_int_equal(points, 4);
     kap_udp_close(u, s);
     kap_udp_free(u);

@@ -68,7 +68,7 @@ static void add(struct writer *w, const char *lines)
 static void write_lines(const struct kap_line_batch *b, struct kap_buf *out)
 {
     for (size_t i = 0; i < b->n; i++) {
-        struct kap_line_room room;
+        struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
         kap_line_write(out, &p, 1);
@@ -99,7 +99,7 @@ static char *read_lines(const char *measurement, int64_t from_ns, int64_t to_ns)
     struct reading r = { .measurement = measurement };
     kap_own_series_init(&r.series);
     struct kap_log_reader *reader = kap_log_reader_open(test_dir);
-    kap_log_reader_points(reader, &(struct kap_log_query){ r.series.cache, source_of, &r, from_ns, to_ns }, take);
+    kap_log_reader_each_batch(reader, &(struct kap_log_query){ r.series.cache, source_of, &r, from_ns, to_ns }, take);
     kap_log_reader_close(reader);
     kap_own_series_done(&r.series);
     return kap_buf_take(&r.lines);
@@ -263,7 +263,7 @@ TEST_WITH(entries_are_numbered_across_segments_and_starts, begin, drop_test_dir)
         kap_segment_close(&s);
     }
     struct kap_log_reader *r = kap_log_reader_open(test_dir);
-    assert_int_equal(kap_log_reader_stop(r), now_ns);
+    assert_int_equal(kap_log_reader_last_stop(r), now_ns);
     kap_log_reader_close(r);
 }
 
@@ -284,7 +284,7 @@ TEST_WITH(has_the_responses_from_a_position_on, begin, drop_test_dir)
     struct writer w;
     open_log(&w, 32 << 10, 0); /* A segment has 1 KiB. */
     const int64_t first_ns = now_ns + 1;
-    kap_input_log_has_responses_from(w.log, first_ns);
+    kap_input_log_note_responses_from(w.log, first_ns);
     for (uint64_t key = 0; key < 50; key++) {
         add(&w, "m v=1 1");
         kap_input_log_add_response(w.log, key, (int64_t)(200 + key));
@@ -298,9 +298,9 @@ TEST_WITH(has_the_responses_from_a_position_on, begin, drop_test_dir)
     expect_responses(&w, 5, 50, 45, 5, first_ns + 45);
     add(&w, "m v=1 1"); /* This process has not promised the responses. */
     expect_responses(&w, KAP_S, 50, 0, 50, 0);
-    kap_input_log_has_responses_from(w.log, now_ns + 1);
+    kap_input_log_note_responses_from(w.log, now_ns + 1);
     expect_responses(&w, KAP_S, 50, 0, 50, now_ns + 1);
-    kap_input_log_has_responses_from(w.log, 0);
+    kap_input_log_note_responses_from(w.log, 0);
     expect_responses(&w, KAP_S, 50, 0, 50, 0);
     close_log(&w);
 }
@@ -316,10 +316,10 @@ TEST_WITH(has_the_latest_tick_with_its_unanswered_queries, begin, drop_test_dir)
     close_log(&w);
     open_log(&w, 1 << 30, 0);
     assert_int_equal(kap_input_log_stats(w.log).tick_ns, now_ns);
-    assert_true(kap_str_is(kap_input_log_unanswered(w.log), "last"));
+    assert_true(kap_str_is(kap_input_log_unfinished_queries(w.log), "last"));
     close_log(&w);
     assert_true(kap_segment_open(&kap_log_format, test_dir, 1, &s) && kap_log_summary_read(&s, &summary));
-    assert_true(kap_str_is(kap_buf_str(&summary.unanswered), "last"));
+    assert_true(kap_str_is(kap_buf_str(&summary.unfinished_queries), "last"));
     kap_log_summary_done(&summary);
     kap_segment_close(&s);
 }
@@ -496,7 +496,7 @@ TEST_WITH(a_segment_of_another_format_stays_as_it_is, begin, drop_test_dir)
     off_t first, second;
     struct stat st;
     KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
-    change_byte(path, KAP_SEGMENT_FORM_BYTES - 2, '2');
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '2');
     assert_int_equal(goes_on_with("m v=3 3\n"), 0);
     assert_true(stat(path, &st) == 0 && st.st_size > second);
 }
@@ -547,7 +547,7 @@ TEST_WITH(a_start_with_a_wrong_date_deletes_nothing, begin, drop_test_dir)
 static void warns(const struct writer *w, const char *part)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    assert_int_equal(kap_input_log_warning(w->log, &text), part != NULL);
+    assert_int_equal(kap_input_log_get_warning(w->log, &text), part != NULL);
     assert_true(!part || strstr(text.p, part));
 }
 
@@ -558,9 +558,9 @@ TEST_WITH(points_above_the_rate_are_left_out_with_a_warning, begin, drop_test_di
     add(&w, "m v=1 1");
     warns(&w, NULL);
     kap_input_log_note_gap(w.log, now_ns);
-    kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_A_SECOND);
+    kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_PER_SECOND);
     now_ns += KAP_S;
-    assert_false(kap_input_log_wants(w.log));
+    assert_false(kap_input_log_is_accepting(w.log));
     add(&w, "m v=2 2");
     warns(&w, "more than 200000 arrive in a second");
     assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, INT64_MAX);
@@ -617,7 +617,7 @@ TEST_WITH(the_journal_of_0_2_0_is_converted_once, begin, drop_test_dir)
     kap_buf_adds(&record, "\001d\001r");
     kap_packed_write(&w.batch, &record);
     close_log(&w);
-    OK(kap_journal_open(&(struct kap_journal_options){ .folder = test_dir, .most_bytes = 1 << 20 }, &j, &err), &err);
+    OK(kap_journal_open(&(struct kap_journal_options){ .folder = test_dir, .max_bytes = 1 << 20 }, &j, &err), &err);
     (void)kap_journal_add(j, START_NS - 5, kap_buf_str(&record));
     OK(kap_journal_flush(j, &err), &err);
     kap_journal_close(j);

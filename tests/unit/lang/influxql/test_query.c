@@ -106,18 +106,18 @@ TEST(the_task_adds_groups_and_fill)
         { .kind = KAP_INFLUXQL_STAR },
         { .kind = KAP_INFLUXQL_TIME, .every_ns = KAP_MINUTE },
     };
-    assert_false(kap_influxql_grouped_by_time(q));
-    assert_int_equal(kap_influxql_group_by(q, dims, 4, &err), KAP_EINVAL);
+    assert_false(kap_influxql_is_grouped_by_time(q));
+    assert_int_equal(kap_influxql_set_group_by(q, dims, 4, &err), KAP_EINVAL);
     assert_string_equal(err.msg, "groupBy cannot have more than one time dimension");
-    assert_int_equal(kap_influxql_group_by(q, dims, 3, &err), KAP_OK);
-    assert_true(kap_influxql_grouped_by_time(q));
-    assert_int_equal(kap_influxql_fill(q, kap_value_s(KAP_STR("linear")), &err), KAP_OK);
+    assert_int_equal(kap_influxql_set_group_by(q, dims, 3, &err), KAP_OK);
+    assert_true(kap_influxql_is_grouped_by_time(q));
+    assert_int_equal(kap_influxql_set_fill(q, kap_value_s(KAP_STR("linear")), &err), KAP_OK);
     assert_text(q, "SELECT mean(v) FROM m WHERE " BOUNDS " GROUP BY \"a b\", time(30s, -5s), * fill(linear)");
-    assert_int_equal(kap_influxql_fill(q, kap_value_f(0.5), &err), KAP_OK);
+    assert_int_equal(kap_influxql_set_fill(q, kap_value_f(0.5), &err), KAP_OK);
     assert_text(q, "SELECT mean(v) FROM m WHERE " BOUNDS " GROUP BY \"a b\", time(30s, -5s), * fill(0.5)");
-    assert_int_equal(kap_influxql_fill(q, kap_value_s(KAP_STR("odd")), &err), KAP_EINVAL);
+    assert_int_equal(kap_influxql_set_fill(q, kap_value_s(KAP_STR("odd")), &err), KAP_EINVAL);
     assert_string_equal(err.msg, "unexpected fill option odd");
-    assert_int_equal(kap_influxql_group_by(q, NULL, 0, &err), KAP_OK);
+    assert_int_equal(kap_influxql_set_group_by(q, NULL, 0, &err), KAP_OK);
     assert_text(q, "SELECT mean(v) FROM m WHERE " BOUNDS " fill(0.5)");
     kap_influxql_free(q);
 }
@@ -126,7 +126,7 @@ TEST(groups_may_start_with_the_query)
 {
     struct kap_influxql *q = parse("SELECT mean(v) FROM m");
     const struct kap_influxql_dim dim = { .kind = KAP_INFLUXQL_TIME, .every_ns = KAP_MINUTE };
-    assert_int_equal(kap_influxql_group_by(q, &dim, 1, NULL), KAP_OK);
+    assert_int_equal(kap_influxql_set_group_by(q, &dim, 1, NULL), KAP_OK);
     kap_influxql_align_group(q);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_influxql_print(q, START + 30 * KAP_S, START + 90 * KAP_S, &b);

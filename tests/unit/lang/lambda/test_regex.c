@@ -246,7 +246,7 @@ TEST(test_replace_without_backtracking)
 static bool is_for_pcre2(const char *pattern)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    return kap_regex_spell_for_pcre2(kap_str(pattern), &out);
+    return kap_regex_translate_for_pcre2(kap_str(pattern), &out);
 }
 
 TEST(test_usual_patterns_are_for_pcre2_and_doubtful_ones_are_not)

@@ -120,7 +120,7 @@ struct points {
     uint8_t at[KAP_ROWS_MAX];
     struct kap_rows_field own[FIELDS];
     const union kap_cell *loaded[FIELDS];
-    struct kap_rows_room room;
+    struct kap_rows_memory room;
     struct kap_row_points all;
     struct kap_rows rows;
 };
@@ -170,9 +170,9 @@ static void make_points(struct writer *w, struct points *p)
                                       .tags = p->tags,
                                       .groups = p->groups,
                                       .cells = p->each,
-                                      .own = p->own,
+                                      .original_fields = p->own,
                                       .loaded = p->loaded,
-                                      .room = &p->room };
+                                      .memory = &p->room };
 }
 
 static void free_points(struct points *p)
@@ -206,7 +206,7 @@ static void compare(struct kap_lambda *l, const struct points *p, const char *te
     const union kap_cell *cells = NULL;
     for (uint32_t k = 0; k < p->rows.n; k++)
         states[k] = one;
-    if (p->rows.n == 0 || !kap_lambda_rows_type(l, &p->rows, &form)) {
+    if (p->rows.n == 0 || !kap_lambda_prepare_rows(l, &p->rows, &form)) {
         tally->left++;
     } else {
         const uint32_t done = kap_lambda_rows_eval(l, &p->rows, states, &env, &cells);

@@ -108,9 +108,9 @@ static enum kap_status test_stats_expand(struct kap_graph_node *parent, const st
     const struct kap_registry *r = parent->graph->registry;
     struct kap_graph_node *noop;
     (void)args, (void)nargs;
-    KAP_TRY(kap_graph_add(parent->graph, NULL, kap_registry_kind(r, "stats"), ret, err));
+    KAP_TRY(kap_graph_add(parent->graph, NULL, kap_registry_find_kind(r, "stats"), ret, err));
     if (parent->nchildren == 0)
-        KAP_TRY(kap_graph_add(parent->graph, parent, kap_registry_kind(r, "noop"), &noop, err));
+        KAP_TRY(kap_graph_add(parent->graph, parent, kap_registry_find_kind(r, "noop"), &noop, err));
     return KAP_OK;
 }
 

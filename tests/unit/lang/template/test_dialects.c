@@ -120,9 +120,9 @@ TEST(defines_are_listed_and_missing_ones_named)
     size_t n;
     assert_int_equal(kap_template_check("title", text, KAP_TEMPLATE_ALERTMANAGER, NULL), KAP_EINVAL);
     assert_int_equal(kap_template_new("title", text, KAP_TEMPLATE_ALERTMANAGER, &t, NULL), KAP_OK);
-    assert_true(kap_template_missing(t, &name));
+    assert_true(kap_template_has_undefined_call(t, &name));
     STR_EQ(name, "title");
-    const struct kap_template_define *defines = kap_template_defines(t, a, &n);
+    const struct kap_template_define *defines = kap_template_list_defines(t, a, &n);
     assert_int_equal(n, 1);
     STR_EQ(defines[0].source, "{{ define \"a\" -}} {{ template \"title\" . }} {{- end }}");
     kap_template_free(t);

@@ -411,11 +411,11 @@ TEST(test_constant)
     struct kap_template *t;
     struct kap_str text;
     OK(kap_template_new("id", KAP_STR("plain"), KAP_TEMPLATE_TEXT, &t, &err), &err);
-    assert_true(kap_template_constant(t, &text));
+    assert_true(kap_template_is_constant(t, &text));
     STR_EQ(text, "plain");
     kap_template_free(t);
     OK(kap_template_new("id", KAP_STR("a{{ .X }}"), KAP_TEMPLATE_TEXT, &t, &err), &err);
-    assert_false(kap_template_constant(t, &text));
+    assert_false(kap_template_is_constant(t, &text));
     kap_template_free(t);
     kap_template_free(NULL);
 }
@@ -453,7 +453,7 @@ TEST(test_fill)
         kap_buf_adds(&filled, "before ");
         kap_buf_adds(&rendered, "before ");
         OK(kap_template_new("id", kap_str(cases[i].text), KAP_TEMPLATE_TEXT, &t, &err), &err);
-        assert_int_equal(kap_template_fill(t, fields, KAP_COUNT(fields), &filled), cases[i].fills);
+        assert_int_equal(kap_template_render_simple(t, fields, KAP_COUNT(fields), &filled), cases[i].fills);
         if (cases[i].fills)
             OK(kap_template_render(t, kap_t_struct(&dot), arena, &rendered, &err), &err);
         assert_true(kap_str_eq(kap_buf_str(&filled), kap_buf_str(&rendered)));

@@ -13,7 +13,7 @@ static void check_values(const char *text, const char *want)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_tick_value *v;
     OK(kap_tick_parse(kap_str(text), &script, &err), &err);
-    const size_t n = kap_tick_values(script, arena, &v);
+    const size_t n = kap_tick_find_values(script, arena, &v);
     for (size_t i = 0; i < n; i++)
         kap_buf_addf(&got, "%d:%d %s %.*s = %.*s (%.*s)\n", v[i].line, v[i].character,
                      v[i].level ? v[i].level : kap_type_name(v[i].type), KAP_STR_ARG(v[i].name), KAP_STR_ARG(v[i].text),
@@ -69,7 +69,7 @@ TEST(each_word_has_a_sentence)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_json j;
     kap_json_init(&j, &text, false);
-    kap_tick_words(&registry, &j);
+    kap_tick_write_vocabulary(&registry, &j);
     json_t *words = json_loadb(text.p, text.n, 0, NULL), *list, *word;
     const char *kind;
     size_t i, n = 0;

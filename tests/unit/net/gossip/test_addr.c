@@ -9,7 +9,7 @@ static struct kap_swim_addr ip(const char *text)
     if (!text)
         return (struct kap_swim_addr){ .n = 0 };
     assert_int_equal(getaddrinfo(text, NULL, &hints, &found), 0);
-    const struct kap_swim_addr a = kap_gossip_addr_of(found->ai_addr);
+    const struct kap_swim_addr a = kap_gossip_addr_from_sockaddr(found->ai_addr);
     freeaddrinfo(found);
     return a;
 }
@@ -39,11 +39,11 @@ TEST(what_others_are_spoken_to_with_decides)
         { NULL, false, NULL, { NULL }, NULL },
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct kap_gossip_own own = { .named = ip(cases[i].named),
-                                            .is_here = cases[i].is_here,
+        const struct kap_gossip_own own = { .resolved = ip(cases[i].named),
+                                            .is_resolved_local = cases[i].is_here,
                                             .current = ip(cases[i].current),
                                             .seen = ip(cases[i].seen),
-                                            .seen_is_here = cases[i].seen_is_here };
+                                            .is_seen_local = cases[i].seen_is_here };
         struct kap_swim_addr sources[3];
         size_t n = 0;
         while (n < 3 && cases[i].sources[n]) {
@@ -69,19 +69,20 @@ TEST(text_and_sockets)
     const int families[] = { AF_INET, AF_INET6 };
     for (int i = 0; i < 2; i++) { /* an IPv4 address is the same through either socket */
         const struct kap_swim_addr a = ip("10.0.0.1");
-        kap_gossip_addr_put(&a, families[i], &ss);
+        kap_gossip_addr_to_sockaddr(&a, families[i], &ss);
         assert_int_equal(ss.ss_family, families[i]);
-        const struct kap_swim_addr back = kap_gossip_addr_of((const struct sockaddr *)&ss);
+        const struct kap_swim_addr back = kap_gossip_addr_from_sockaddr((const struct sockaddr *)&ss);
         assert_true(kap_swim_addr_eq(&a, &back));
     }
     struct kap_swim_addr source;
     const struct kap_swim_addr self = ip("127.0.0.1");
-    assert_true(kap_gossip_addr_source(&(struct kap_swim_addr){ .ip = { 127, 0, 0, 1 }, .n = 4, .port = 9 }, &source));
+    assert_true(
+        kap_gossip_addr_find_source(&(struct kap_swim_addr){ .ip = { 127, 0, 0, 1 }, .n = 4, .port = 9 }, &source));
     source.port = 0;
     assert_true(kap_swim_addr_eq(&source, &self));
-    assert_true(kap_gossip_addr_is_here(&self));
+    assert_true(kap_gossip_addr_is_local(&self));
     const struct kap_swim_addr elsewhere = ip("203.0.113.7");
-    assert_false(kap_gossip_addr_is_here(&elsewhere));
+    assert_false(kap_gossip_addr_is_local(&elsewhere));
 }
 
 int main(void)

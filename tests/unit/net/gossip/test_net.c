@@ -132,7 +132,7 @@ static bool bad_one_counted(struct world *w)
 /* It listens from the start, but takes part only once its own name is resolved. */
 static bool first_is_in(struct world *w)
 {
-    return kap_swim_enabled(kap_gossip_core(w->hosts[0].net));
+    return kap_swim_is_enabled(kap_gossip_core(w->hosts[0].net));
 }
 
 TEST(seeds_bring_members_together_and_a_leave_is_seen)

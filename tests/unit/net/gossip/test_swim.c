@@ -120,7 +120,7 @@ static void give(struct rig *r, uint8_t type, const struct kap_msgpack_struct *d
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_swim_addr from = addr(99);
     kap_wire_put(&b, type, desc, msg);
-    kap_swim_datagram(r->core, &from, kap_buf_str(&b), r->now_ns);
+    kap_swim_handle_datagram(r->core, &from, kap_buf_str(&b), r->now_ns);
 }
 
 static const struct kap_msgpack_vsn stock_vsn = { { 1, 5, 2, 2, 5, 5 }, 6 };
@@ -220,7 +220,7 @@ TEST(a_stranger_of_our_cluster_becomes_a_member_and_is_passed_on)
     assert_int_equal(status(r, "x"), KAP_SWIM_ALIVE);
     assert_true(saw(r, KAP_SWIM_EV_ALIVE));
     assert_int_equal(member(r, "x")->incarnation, 7);
-    assert_true(kap_str_is(kap_swim_tag(member(r, "x"), "cluster"), "one"));
+    assert_true(kap_str_is(kap_swim_get_tag(member(r, "x"), "cluster"), "one"));
     run(r, 500 * KAP_MS);
     assert_true(sent_of(r, KAP_WIRE_ALIVE, NULL) > 0);
     rig_free(r);
@@ -306,7 +306,7 @@ TEST(the_same_tags_in_another_order_are_no_change)
         give(r, KAP_WIRE_ALIVE, &kap_wire_alive_desc, &alive);
         assert_int_equal(saw(r, KAP_SWIM_EV_UPDATED), steps[i].updated);
     }
-    assert_true(kap_str_is(kap_swim_tag(member(r, "x"), "role"), "web"));
+    assert_true(kap_str_is(kap_swim_get_tag(member(r, "x"), "role"), "web"));
     rig_free(r);
 }
 
@@ -401,12 +401,12 @@ TEST(a_newcomer_gives_way_to_who_has_its_name_and_lives)
     run(r, 2 * KAP_S);
     give_alive(r, "me", 7, incarnation);
     assert_false(saw(r, KAP_SWIM_EV_CONFLICT));
-    for (int s = 0; s < 12 && !saw(r, KAP_SWIM_EV_OUSTED); s++) {
+    for (int s = 0; s < 12 && !saw(r, KAP_SWIM_EV_NAME_LOST); s++) {
         give_alive(r, "me", 7, incarnation = kap_swim_self(r->core)->incarnation + 1);
         run(r, KAP_S);
     }
     assert_true(saw(r, KAP_SWIM_EV_CONFLICT));
-    assert_true(saw(r, KAP_SWIM_EV_OUSTED));
+    assert_true(saw(r, KAP_SWIM_EV_NAME_LOST));
     rig_free(r);
 }
 
@@ -496,7 +496,7 @@ TEST(unreachable_members_fail_after_four_seconds_without_other_accusers)
     run(r, KAP_S);
     const char *const names[] = { "p0", "p1", "p2", "p3", "p4" };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
-        kap_swim_unreachable(r->core, kap_str(names[i]), r->now_ns);
+        kap_swim_report_unreachable(r->core, kap_str(names[i]), r->now_ns);
     accuse(r, KAP_WIRE_SUSPECT, "p2", 1, "p1"); /* A later accuser does not prolong it. */
     run(r, 2900 * KAP_MS);
     for (size_t i = 0; i < KAP_COUNT(names); i++)
@@ -512,8 +512,8 @@ TEST(unreachable_members_fail_after_four_seconds_without_other_accusers)
 TEST(an_unreachable_member_can_refute_the_suspicion)
 {
     struct rig *r = rig_of_six();
-    kap_swim_unreachable(r->core, KAP_STR("p0"), r->now_ns);
-    kap_swim_unreachable(r->core, KAP_STR("unknown"), r->now_ns);
+    kap_swim_report_unreachable(r->core, KAP_STR("p0"), r->now_ns);
+    kap_swim_report_unreachable(r->core, KAP_STR("unknown"), r->now_ns);
     assert_int_equal(status(r, "p0"), KAP_SWIM_SUSPECT);
     give_alive(r, "p0", 2, 2);
     run(r, 4100 * KAP_MS);
@@ -652,9 +652,9 @@ TEST(an_answer_by_tcp_saves)
     KAP_AUTO_BUF struct kap_buf answer = { 0 };
     const struct kap_wire_ack ack = { .seq = ping.seq };
     kap_wire_put(&answer, KAP_WIRE_ACK, &kap_wire_ack_desc, &ack);
-    assert_int_equal(kap_swim_stream_answer(r->core, r->streams[0], kap_strn(answer.p, 3), r->now_ns),
+    assert_int_equal(kap_swim_handle_response(r->core, r->streams[0], kap_strn(answer.p, 3), r->now_ns),
                      KAP_SWIM_STREAM_MORE);
-    assert_int_equal(kap_swim_stream_answer(r->core, r->streams[0], kap_buf_str(&answer), r->now_ns),
+    assert_int_equal(kap_swim_handle_response(r->core, r->streams[0], kap_buf_str(&answer), r->now_ns),
                      KAP_SWIM_STREAM_DONE);
     run(r, 600 * KAP_MS);
     assert_int_equal(status(r, "x"), KAP_SWIM_ALIVE);
@@ -759,7 +759,7 @@ static enum kap_swim_stream_state ask(struct rig *r, struct kap_str bytes)
     struct kap_swim_inbound in = KAP_SWIM_INBOUND_START;
     const struct kap_swim_addr from = addr(5);
     kap_buf_reset(&r->reply);
-    return kap_swim_stream_request(r->core, &in, 1, &from, bytes, r->now_ns);
+    return kap_swim_handle_request(r->core, &in, 1, &from, bytes, r->now_ns);
 }
 
 TEST(a_push_pull_is_answered_and_merged)
@@ -878,12 +878,12 @@ TEST(the_outcome_of_a_join_is_reported)
     KAP_AUTO_BUF struct kap_buf answer = { 0 };
     const struct kap_wire_node node = entry("x", KAP_WIRE_STATE_ALIVE, 3);
     kap_swim_join(r->core, &to, r->now_ns);
-    kap_swim_stream_failed(r->core, r->streams[0], "connection refused", r->now_ns);
+    kap_swim_handle_stream_error(r->core, r->streams[0], "connection refused", r->now_ns);
     assert_int_equal(r->events[0], KAP_SWIM_EV_JOIN_FAILED);
     assert_string_equal(r->texts[0], " connection refused");
     kap_swim_join(r->core, &to, r->now_ns);
     put_table(&answer, false, &node, 1);
-    assert_int_equal(kap_swim_stream_answer(r->core, r->streams[1], kap_buf_str(&answer), r->now_ns),
+    assert_int_equal(kap_swim_handle_response(r->core, r->streams[1], kap_buf_str(&answer), r->now_ns),
                      KAP_SWIM_STREAM_DONE);
     assert_true(saw(r, KAP_SWIM_EV_JOINED));
     assert_non_null(member(r, "x"));
@@ -899,7 +899,7 @@ TEST(a_join_that_either_side_refuses_has_failed)
     const struct kap_wire_err no = { .error = KAP_STR("another cluster") };
     kap_wire_put(&answer, KAP_WIRE_ERR, &kap_wire_err_desc, &no);
     kap_swim_join(r->core, &to, r->now_ns);
-    kap_swim_stream_answer(r->core, r->streams[0], kap_buf_str(&answer), r->now_ns);
+    kap_swim_handle_response(r->core, r->streams[0], kap_buf_str(&answer), r->now_ns);
     assert_string_equal(r->texts[0], " refused: another cluster");
     struct kap_wire_node node = entry("x", KAP_WIRE_STATE_ALIVE, 3);
     node.meta = KAP_STR("\xff\x81\xa7"
@@ -907,7 +907,7 @@ TEST(a_join_that_either_side_refuses_has_failed)
     kap_buf_reset(&answer);
     put_table(&answer, false, &node, 1);
     kap_swim_join(r->core, &to, r->now_ns);
-    kap_swim_stream_answer(r->core, r->streams[1], kap_buf_str(&answer), r->now_ns);
+    kap_swim_handle_response(r->core, r->streams[1], kap_buf_str(&answer), r->now_ns);
     assert_false(saw(r, KAP_SWIM_EV_JOINED));
     assert_int_equal(r->events[r->n_events - 1], KAP_SWIM_EV_JOIN_FAILED);
     assert_null(member(r, "x"));
@@ -922,7 +922,7 @@ static void give_serf(struct rig *r, uint8_t type, const struct kap_msgpack_stru
     const struct kap_swim_addr from = addr(99);
     kap_buf_addc(&b, KAP_WIRE_USER);
     kap_wire_put(&b, type, desc, msg);
-    kap_swim_datagram(r->core, &from, kap_buf_str(&b), r->now_ns);
+    kap_swim_handle_datagram(r->core, &from, kap_buf_str(&b), r->now_ns);
 }
 
 TEST(an_announced_leave_is_left_and_force_leave_turns_failed_into_left)
@@ -1124,7 +1124,7 @@ TEST(key_queries_change_the_ring)
     assert_true(
         KAP_WIRE_GET(kap_strn(response.payload.p + 1, response.payload.n - 1), kap_serf_key_response_desc, &answer));
     assert_false(answer.result); /* there is no ring to change: the cluster is plain */
-    assert_int_equal(kap_swim_seal(r->core)->n_keys, 0);
+    assert_int_equal(kap_swim_get_seal(r->core)->n_keys, 0);
     rig_free(r);
 }
 

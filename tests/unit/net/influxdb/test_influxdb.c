@@ -260,9 +260,9 @@ TEST(new_settings_save_what_waits)
     kap_influxdb_configure(db, &c, 1);
     has(server_request(&right, 0), "m v=1 1\n");
     kap_influxdb_configure(db, NULL, 0);
-    FAILS(kap_influxdb_check(db, KAP_STR("one"), &err), &err, "no such InfluxDB config one");
+    FAILS(kap_influxdb_check_configured(db, KAP_STR("one"), &err), &err, "no such InfluxDB config one");
     kap_influxdb_configure(db, &c, 1);
-    OK(kap_influxdb_check(db, KAP_STR(""), &err), &err);
+    OK(kap_influxdb_check_configured(db, KAP_STR(""), &err), &err);
     kap_influxdb_free(db);
     server_stop(&wrong);
     server_stop(&right);
@@ -282,7 +282,7 @@ TEST(an_influxdb_that_works_brakes_those_who_write)
     const struct kap_str url = kap_str(s.url);
     struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1);
     atomic_int rooms = 0;
-    kap_influxdb_on_room(db, count_room, &rooms);
+    kap_influxdb_on_capacity(db, count_room, &rooms);
     write_lines(db, "m v=1 1\n");
     while (kap_influxdb_stats(db).points < 1)
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
@@ -291,7 +291,7 @@ TEST(an_influxdb_that_works_brakes_those_who_write)
     large[2 << 20] = '\0';
     int written = 1;
     pthread_mutex_lock(&s.lock); /* the server answers nothing meanwhile */
-    for (; atomic_load(kap_influxdb_brake(db)) == 0 && written < 30; written++)
+    for (; atomic_load(kap_influxdb_backpressure(db)) == 0 && written < 30; written++)
         write_lines(db, large);
     pthread_mutex_unlock(&s.lock);
     assert_in_range(written, 17, 29);
@@ -299,10 +299,10 @@ TEST(an_influxdb_that_works_brakes_those_who_write)
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
     for (int i = 0; i < 10000 && rooms == 0; i++) /* it is reported after the statistics */
         usleep(1000);
-    assert_int_equal(atomic_load(kap_influxdb_brake(db)), 0);
+    assert_int_equal(atomic_load(kap_influxdb_backpressure(db)), 0);
     assert_int_equal(rooms, 1);
     assert_int_equal(kap_influxdb_stats(db).dropped, 0);
-    kap_influxdb_on_room(db, NULL, NULL);
+    kap_influxdb_on_capacity(db, NULL, NULL);
     kap_influxdb_free(db);
     server_stop(&s);
 }

@@ -11,7 +11,7 @@
 static void check_blame(const char *lines, const char *response, const char *wanted)
 {
     KAP_AUTO_BUF struct kap_buf blamed = { 0 }, others = { 0 };
-    assert_int_equal(kap_write_judge(400, 0, kap_str(response)).fate, KAP_WRITE_REFUSED);
+    assert_int_equal(kap_write_classify_response(400, 0, kap_str(response)).outcome, KAP_WRITE_REFUSED);
     kap_find_rejected_lines(kap_str(lines), kap_str(response), &blamed, &others);
     STR_EQ(kap_buf_str(&blamed), wanted);
     assert_int_equal(blamed.n + others.n, strlen(lines));

@@ -87,16 +87,16 @@ TEST(errors_are_influxdbs_own)
     refused("{\"error\":\"parse went wrong\"}", "parse went wrong");
     refused("{\"results\":[{\"error\":\"shard is gone\"}]}", "shard is gone");
     struct kap_error err;
-    FAILS(kap_result_refusal(401, KAP_STR("{\"error\":\"no access\"}"), &err), &err, "no access");
-    FAILS(kap_result_refusal(502, KAP_STR("<html>"), &err), &err, "invalid response: code 502");
-    FAILS(kap_result_refusal(403,
-                             KAP_STR("\x81\xa5"
-                                     "error\xa9no access"),
-                             &err),
+    FAILS(kap_result_read_error(401, KAP_STR("{\"error\":\"no access\"}"), &err), &err, "no access");
+    FAILS(kap_result_read_error(502, KAP_STR("<html>"), &err), &err, "invalid response: code 502");
+    FAILS(kap_result_read_error(403,
+                                KAP_STR("\x81\xa5"
+                                        "error\xa9no access"),
+                                &err),
           &err, "no access");
-    FAILS(kap_result_refusal(500, KAP_STR("over the file limit\n\nUpgrade"), &err), &err,
+    FAILS(kap_result_read_error(500, KAP_STR("over the file limit\n\nUpgrade"), &err), &err,
           "invalid response: code 500: over the file limit");
-    FAILS(kap_result_refusal(500, KAP_STR("\x1f\x8b\x08"), &err), &err, "invalid response: code 500");
+    FAILS(kap_result_read_error(500, KAP_STR("\x1f\x8b\x08"), &err), &err, "invalid response: code 500");
 }
 
 TEST(damage_is_reported)

@@ -33,22 +33,22 @@ static int tear_down(void **state)
 }
 
 /* Point i is its number. */
-static struct kap_seglog_place append(struct kap_spool *s, int64_t i)
+static struct kap_seglog_position append(struct kap_spool *s, int64_t i)
 {
     char text[64];
     struct kap_error err;
-    struct kap_seglog_place at;
+    struct kap_seglog_position at;
     snprintf(text, sizeof text, "record %lld of many", (long long)i);
     const struct kap_spool_record r = { .points = 1,
                                         .raw_bytes = 7,
                                         .first_ns = i,
                                         .last_ns = -i,
-                                        .came_ns = 1000 + i,
-                                        .create = i % 2,
+                                        .queued_ns = 1000 + i,
+                                        .creates_database = i % 2,
                                         .precision = KAP_STR("ms"),
                                         .consistency = KAP_STR("quorum"),
                                         .note = KAP_STR("why"),
-                                        .packed = kap_str(text) };
+                                        .gzipped = kap_str(text) };
     OK(kap_spool_append(s, &r, &at, &err), &err);
     return at;
 }
@@ -67,7 +67,7 @@ static void holds(struct kap_spool *s, const char *want)
     KAP_AUTO_BUF struct kap_buf got = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_spool_record r;
-    for (struct kap_seglog_place at = kap_spool_head(s); kap_spool_read(s, &at, kap_spool_tail(s), &text, &r);)
+    for (struct kap_seglog_position at = kap_spool_head(s); kap_spool_read(s, &at, kap_spool_tail(s), &text, &r);)
         kap_buf_addf(&got, "%lld ", (long long)r.first_ns);
     assert_string_equal(got.n ? got.p : "", want);
 }
@@ -81,18 +81,18 @@ TEST(records_come_back_as_they_were)
     append(s, 0);
     append(s, 1);
     s = reopen(s, 1 << 20);
-    struct kap_seglog_place at = kap_spool_head(s);
+    struct kap_seglog_position at = kap_spool_head(s);
     assert_true(kap_spool_read(s, &at, kap_spool_tail(s), &text, &r));
     assert_true(kap_spool_read(s, &at, kap_spool_tail(s), &text, &r));
     assert_int_equal(r.points, 1);
     assert_int_equal(r.raw_bytes, 7);
     assert_int_equal(r.last_ns, -1);
-    assert_int_equal(r.came_ns, 1001);
-    assert_true(r.create);
+    assert_int_equal(r.queued_ns, 1001);
+    assert_true(r.creates_database);
     STR_EQ(r.precision, "ms");
     STR_EQ(r.consistency, "quorum");
     STR_EQ(r.note, "why");
-    STR_EQ(r.packed, "record 1 of many");
+    STR_EQ(r.gzipped, "record 1 of many");
     STR_EQ(kap_spool_names(s).db, "d\"b");
     kap_spool_close(s);
     clear();
@@ -106,15 +106,15 @@ TEST(what_is_done_stays_done)
         append(s, i);
     kap_spool_stats(s, &f);
     assert_int_equal(f.points, 10);
-    assert_int_equal(f.came_ns, 1000);
-    const struct kap_seglog_place seven = append(s, 10);
-    kap_spool_done(s, seven);
+    assert_int_equal(f.oldest_ns, 1000);
+    const struct kap_seglog_position seven = append(s, 10);
+    kap_spool_release(s, seven);
     holds(s, "10 ");
     s = reopen(s, 200);
     holds(s, "10 ");
     kap_spool_stats(s, &f);
     assert_int_equal(f.points, 1);
-    kap_spool_done(s, kap_spool_tail(s));
+    kap_spool_release(s, kap_spool_tail(s));
     kap_spool_close(s);
     for (int i = 11; i < 20; i++) { /* each process finds what the one before left, and no more */
         struct kap_error err;
@@ -126,7 +126,7 @@ TEST(what_is_done_stays_done)
         holds(s, want);
         s = reopen(s, 200);
         holds(s, want);
-        kap_spool_done(s, kap_spool_tail(s));
+        kap_spool_release(s, kap_spool_tail(s));
         kap_spool_close(s);
     }
     clear();
@@ -152,7 +152,7 @@ TEST(a_record_that_was_cut_short_is_not_there)
         s = reopen(NULL, 1 << 20);
         holds(s, "0 ");
         kap_spool_stats(s, &f);
-        assert_int_equal(f.damaged, 0);
+        assert_int_equal(f.damaged_bytes, 0);
         assert_int_equal(f.points, 1);
         append(s, 2);
         holds(s, "0 2 ");
@@ -251,7 +251,7 @@ TEST(any_order_of_work_gives_what_a_list_gives)
     kap_random_seed(&random, 7);
     for (int round = 0; round < 20; round++) {
         const size_t segment_bytes = 100 + kap_random_below(&random, 2000);
-        struct kap_seglog_place places[200];
+        struct kap_seglog_position places[200];
         int64_t first = 0, n = 0;
         struct kap_spool *s = kap_spool_new(folder, &names, segment_bytes);
         for (int step = 0; step < 150; step++) {
@@ -260,7 +260,7 @@ TEST(any_order_of_work_gives_what_a_list_gives)
             case 0:
                 if (first < n) {
                     first += 1 + (int64_t)kap_random_below(&random, (uint64_t)(n - first));
-                    kap_spool_done(s, first < n ? places[first] : kap_spool_tail(s));
+                    kap_spool_release(s, first < n ? places[first] : kap_spool_tail(s));
                 }
                 break;
             case 1:

@@ -28,7 +28,7 @@ static void keep(struct kap_completion *r)
 {
 }
 
-static struct kap_completion receipt = { .refs = 1, .told = told, .free = keep };
+static struct kap_completion receipt = { .refs = 1, .on_result = told, .free = keep };
 
 static struct kap_influxdb_write some(const char *cluster, const char *lines, int64_t n)
 {
@@ -39,15 +39,15 @@ static struct kap_influxdb_write some(const char *cluster, const char *lines, in
                                         .precision = KAP_STR("ns"),
                                         .lines = kap_str(lines),
                                         .points = n,
-                                        .receipt = &receipt };
+                                        .completion = &receipt };
 }
 
 static void say_late(struct kap_standby *s, const char *cluster, const char *lines, int64_t late_ns, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf hashes = { 0 };
     const struct kap_influxdb_write w = some(cluster, lines, 0);
-    kap_standby_hashes(&w, &hashes);
-    kap_standby_written(s, kap_buf_str(&hashes), late_ns, now_ns);
+    kap_standby_hash_lines(&w, &hashes);
+    kap_standby_add_report(s, kap_buf_str(&hashes), late_ns, now_ns);
 }
 
 static void say(struct kap_standby *s, const char *cluster, const char *lines, int64_t now_ns)
@@ -59,7 +59,7 @@ static void hold(struct kap_standby *s, const char *task, const char *cluster, c
                  int64_t until_ns)
 {
     const struct kap_influxdb_write w = some(cluster, lines, n);
-    kap_standby_hold(s, kap_str(task), &w, until_ns);
+    kap_standby_buffer(s, kap_str(task), &w, until_ns);
 }
 
 static struct kap_standby *begin(size_t max_bytes)
@@ -157,7 +157,7 @@ TEST(doubted_points_wait_until_they_are_trusted_dropped_or_too_old)
     struct kap_standby *s = begin(1 << 20);
     for (int i = 0; i < 3; i++) {
         const struct kap_influxdb_write w = some("x", lines[i], 1);
-        kap_standby_hold_doubted(s, kap_str(tasks[i]), &w, S, (10 + i) * S);
+        kap_standby_buffer_doubted(s, kap_str(tasks[i]), &w, S, (10 + i) * S);
     }
     hold(s, "lost", "x", "d\n", 1, 10 * S);
     assert_int_equal(kap_standby_tick(s, 9 * S, NULL, NULL), 10 * S);

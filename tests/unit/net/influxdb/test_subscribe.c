@@ -35,7 +35,7 @@ static struct kap_subscribe_options options(const char *protocol)
                                            .receivers = members,
                                            .nreceivers = 1,
                                            .host = KAP_STR("10.0.0.1"),
-                                           .wants = all_but_internal };
+                                           .is_wanted = all_but_internal };
 }
 
 /* "drop d kapacitor-1..; keep ..": the name is shortened to its distinguishing part. */
@@ -114,8 +114,8 @@ TEST(removed_members_lose_theirs)
 {
     struct kap_subscribe_options o = options("http");
     const struct kap_str gone = KAP_STR(OTHER);
-    o.gone = &gone;
-    o.ngone = 1;
+    o.obsolete = &gone;
+    o.nobsolete = 1;
     const struct kap_subscription v[] = { sub("d", OTHER, "ANY", "http://10.0.0.2:9092", NULL),
                                           sub("d", NAME, "ANY", "http://" ME, NULL) };
     plans(&o, v, 2, "drop d kapacitor-2;keep d kapacitor-1;");
@@ -141,8 +141,8 @@ TEST(the_set_that_the_cluster_had_goes_with_what_members_left_behind)
     struct kap_subscribe_options o = options("http");
     const struct kap_str gone = KAP_STR("kapacitor-33333333-3333-4333-8333-333333333333");
     o.nreceivers = 2;
-    o.gone = &gone;
-    o.ngone = 1;
+    o.obsolete = &gone;
+    o.nobsolete = 1;
     const struct kap_subscription v[] = {
         sub("d", gone.p, "ALL", "http://" ME, "http://" YOU),
         sub("d", "kapacitor-44444444-4444-4444-8444-444444444444", "ANY", "http://" YOU, NULL),
@@ -169,13 +169,13 @@ TEST(tokens_name_their_cluster)
     struct kap_subscribe_options o = options("http");
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     KAP_AUTO_BUF struct kap_buf url = { 0 };
-    o.tokens = KAP_STR("main");
-    kap_subscribe_new_token(o.tokens, &token);
-    assert_true(kap_subscribe_token_is_of(kap_buf_str(&token), KAP_STR("main")));
-    assert_false(kap_subscribe_token_is_of(kap_buf_str(&token), KAP_STR("mail")));
-    assert_false(kap_subscribe_token_is_of(kap_buf_str(&token), KAP_STR("mai")));
-    kap_subscribe_url(&o, KAP_STR(ME), kap_buf_str(&token), &url);
-    STR_EQ(kap_subscribe_token(kap_buf_str(&url)), token.p);
+    o.token_prefix = KAP_STR("main");
+    kap_subscribe_new_token(o.token_prefix, &token);
+    assert_true(kap_subscribe_is_token_for(kap_buf_str(&token), KAP_STR("main")));
+    assert_false(kap_subscribe_is_token_for(kap_buf_str(&token), KAP_STR("mail")));
+    assert_false(kap_subscribe_is_token_for(kap_buf_str(&token), KAP_STR("mai")));
+    kap_subscribe_add_url(&o, KAP_STR(ME), kap_buf_str(&token), &url);
+    STR_EQ(kap_subscribe_find_token(kap_buf_str(&url)), token.p);
     const struct kap_subscription good = sub("d", NAME, "ANY", url.p, NULL),
                                   none = sub("d", NAME, "ANY", "http://" ME, NULL),
                                   other = sub("d", NAME, "ANY", "http://~subscriber:abc@" ME, NULL);
@@ -188,16 +188,16 @@ TEST(statements_quote_names)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_subscription s = sub("a\"b", "n", "ALL", "http://h:1/it's", "http://i:1");
-    kap_subscribe_create_text(&s, &text);
+    kap_subscribe_add_create(&s, &text);
     STR_EQ(kap_buf_str(&text), "CREATE SUBSCRIPTION \"n\" ON \"a\\\"b\".\"autogen\" DESTINATIONS ALL "
                                "'http://h:1/it\\'s', 'http://i:1'");
     kap_buf_reset(&text);
-    kap_subscribe_drop_text(&s, &text);
+    kap_subscribe_add_drop(&s, &text);
     STR_EQ(kap_buf_str(&text), "DROP SUBSCRIPTION \"n\" ON \"a\\\"b\".\"autogen\"");
     kap_buf_reset(&text);
     struct kap_subscribe_options o = options("https");
     o.path = KAP_STR("kap");
-    kap_subscribe_url(&o, KAP_STR(ME), KAP_STR(""), &text);
+    kap_subscribe_add_url(&o, KAP_STR(ME), KAP_STR(""), &text);
     STR_EQ(kap_buf_str(&text), "https://" ME "/kap");
 }
 

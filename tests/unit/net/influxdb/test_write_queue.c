@@ -20,43 +20,44 @@ TEST(answers_mean_what_the_table_says)
         long status;
         int64_t retry_after_s;
         const char *text;
-        enum kap_write_fate fate;
+        enum kap_write_outcome fate;
         int missing;
         int64_t refused, pause_s;
     } rows[] = {
-        { 204, 0, "", KAP_WRITE_TAKEN },
-        { 200, 0, "", KAP_WRITE_TAKEN },
-        { 0, 0, "connection refused", KAP_WRITE_AGAIN },
-        { 408, 0, "", KAP_WRITE_AGAIN },
-        { 429, 30, "", KAP_WRITE_AGAIN, 0, 0, 30 },
-        { 503, 86400, "", KAP_WRITE_AGAIN, 0, 0, 900 },
-        { 500, 0, "{\"error\":\"timeout\"}", KAP_WRITE_AGAIN },
-        { 500, 0, "{\"error\":\"hinted handoff queue not empty\"}", KAP_WRITE_TAKEN }, /* InfluxDB Enterprise */
-        { 500, 0, "{\"error\":\"retention policy not found: one_week\"}", KAP_WRITE_WAITS, KAP_WRITE_NO_POLICY },
-        { 404, 0, "{\"error\":\"database not found: \\\"d\\\"\"}", KAP_WRITE_WAITS, KAP_WRITE_NO_DATABASE },
-        { 404, 0, "404 page not found", KAP_WRITE_WAITS },
-        { 401, 0, "{\"error\":\"authorization failed\"}", KAP_WRITE_WAITS },
-        { 403, 0, "", KAP_WRITE_WAITS },
+        { 204, 0, "", KAP_WRITE_ACCEPTED },
+        { 200, 0, "", KAP_WRITE_ACCEPTED },
+        { 0, 0, "connection refused", KAP_WRITE_RETRY },
+        { 408, 0, "", KAP_WRITE_RETRY },
+        { 429, 30, "", KAP_WRITE_RETRY, 0, 0, 30 },
+        { 503, 86400, "", KAP_WRITE_RETRY, 0, 0, 900 },
+        { 500, 0, "{\"error\":\"timeout\"}", KAP_WRITE_RETRY },
+        { 500, 0, "{\"error\":\"hinted handoff queue not empty\"}", KAP_WRITE_ACCEPTED }, /* InfluxDB Enterprise */
+        { 500, 0, "{\"error\":\"retention policy not found: one_week\"}", KAP_WRITE_NEEDS_OPERATOR,
+          KAP_WRITE_NO_POLICY },
+        { 404, 0, "{\"error\":\"database not found: \\\"d\\\"\"}", KAP_WRITE_NEEDS_OPERATOR, KAP_WRITE_NO_DATABASE },
+        { 404, 0, "404 page not found", KAP_WRITE_NEEDS_OPERATOR },
+        { 401, 0, "{\"error\":\"authorization failed\"}", KAP_WRITE_NEEDS_OPERATOR },
+        { 403, 0, "", KAP_WRITE_NEEDS_OPERATOR },
         { 413, 0, "{\"error\":\"Request Entity Too Large\"}", KAP_WRITE_TOO_LARGE },
         { 400, 0, "{\"error\":\"partial write: field type conflict: input field \\\"v\\\" dropped=12\"}",
-          KAP_WRITE_TAKEN, 0, 12 },
-        { 400, 0, "{\"error\":\"partial write: unable to parse 'a': x\\nunable to parse 'b': x\"}", KAP_WRITE_TAKEN, 0,
-          2 },
+          KAP_WRITE_ACCEPTED, 0, 12 },
+        { 400, 0, "{\"error\":\"partial write: unable to parse 'a': x\\nunable to parse 'b': x\"}", KAP_WRITE_ACCEPTED,
+          0, 2 },
         { 400, 0, "{\"error\":\"partial write: unable to parse 'a': x\\nunable to parse 'b': x dropped=0\"}",
-          KAP_WRITE_TAKEN, 0, 2 },
+          KAP_WRITE_ACCEPTED, 0, 2 },
         { 400, 0, /* InfluxDB 3 */
           "{\"error\":\"partial write of line protocol occurred\",\"data\":[{\"original_line\":\"a\",\"line_number\":2,"
           "\"error_message\":\"x\"},{\"original_line\":\"b\",\"line_number\":7,\"error_message\":\"x\"}]}",
-          KAP_WRITE_TAKEN, 0, 2 },
+          KAP_WRITE_ACCEPTED, 0, 2 },
         { 400, 0, "{\"error\":\"unable to parse 'a': missing fields\"}", KAP_WRITE_REFUSED },
         { 422, 0, "", KAP_WRITE_REFUSED },
     };
     for (size_t i = 0; i < KAP_COUNT(rows); i++) {
-        const struct kap_write_verdict v = kap_write_judge(rows[i].status, rows[i].retry_after_s,
-                                                           kap_str(rows[i].text));
-        if (v.fate != rows[i].fate || (int)v.missing != rows[i].missing || v.refused != rows[i].refused ||
+        const struct kap_write_verdict v = kap_write_classify_response(rows[i].status, rows[i].retry_after_s,
+                                                                       kap_str(rows[i].text));
+        if (v.outcome != rows[i].fate || (int)v.missing != rows[i].missing || v.refused != rows[i].refused ||
             v.pause_ns != rows[i].pause_s * SECOND)
-            fail_msg("%ld %s: fate %d, missing %d, refused %lld, pause %lld", rows[i].status, rows[i].text, v.fate,
+            fail_msg("%ld %s: fate %d, missing %d, refused %lld, pause %lld", rows[i].status, rows[i].text, v.outcome,
                      (int)v.missing, (long long)v.refused, (long long)v.pause_ns);
     }
 }
@@ -101,7 +102,7 @@ static char *folder; /* of a queue that is kept on disk; NULL: it is not */
 
 static int set_up(void **state)
 {
-    count = (struct count){ .receipt = { .refs = 1, .told = told, .free = keep } };
+    count = (struct count){ .receipt = { .refs = 1, .on_result = told, .free = keep } };
     queue = kap_write_queue_new(KAP_STR("one"), kap_sym_c("d"), kap_sym_c("rp"));
     now_ns = 1000 * SECOND;
     return 0;
@@ -121,9 +122,9 @@ static struct kap_write_entry *request(const char *letters)
     e->rp = kap_sym_c("rp");
     e->precision = kap_sym_c("ns");
     e->consistency = kap_sym_empty;
-    e->receipt = kap_completion_ref(&count.receipt);
-    e->since_ns = now_ns;
-    e->came_ns = now_ns;
+    e->completion = kap_completion_ref(&count.receipt);
+    e->queued_mono_ns = now_ns;
+    e->queued_ns = now_ns;
     for (; *letters; letters++) {
         kap_buf_addf(&e->lines, "%c v=1 1\n", *letters);
         e->range.points++;
@@ -159,28 +160,28 @@ static void answers(const char *letters, long status, const char *text)
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     char got[64] = "";
     size_t n = 0;
-    if (!kap_write_queue_next(queue, now_ns, folder != NULL, &a))
+    if (!kap_write_queue_begin_attempt(queue, now_ns, folder != NULL, &a))
         fail_msg("nothing is sent, want %s", letters);
-    if (a.packed) {
+    if (a.is_gzipped) {
         unpack(a.lines, &lines);
         a.lines = kap_buf_str(&lines);
     }
-    if (a.what == KAP_ATTEMPT_WRITE) {
+    if (a.kind == KAP_ATTEMPT_WRITE) {
         for (const char *at = a.lines.p; at < a.lines.p + a.lines.n; at = strchr(at, '\n') + 1)
             got[n++] = *at;
     } else {
-        snprintf(got, sizeof got, "%s", a.what == KAP_ATTEMPT_MAKE_DATABASE ? "make database" : "make policy");
+        snprintf(got, sizeof got, "%s", a.kind == KAP_ATTEMPT_CREATE_DATABASE ? "make database" : "make policy");
     }
     assert_string_equal(got, letters);
-    assert_false(kap_write_queue_next(queue, now_ns, false, &a)); /* one at a time */
-    kap_write_queue_answer(queue, status, 0, kap_str(text), now_ns);
+    assert_false(kap_write_queue_begin_attempt(queue, now_ns, false, &a)); /* one at a time */
+    kap_write_queue_end_attempt(queue, status, 0, kap_str(text), now_ns);
 }
 
 static void rests(int64_t seconds)
 {
     struct kap_write_attempt a;
     now_ns += seconds * SECOND - 1;
-    assert_false(kap_write_queue_next(queue, now_ns, false, &a));
+    assert_false(kap_write_queue_begin_attempt(queue, now_ns, false, &a));
     now_ns++;
 }
 
@@ -216,8 +217,8 @@ TEST_WITH(the_pause_that_a_server_asks_for_is_kept, set_up, tear_down)
 {
     struct kap_write_attempt a;
     add("a");
-    assert_true(kap_write_queue_next(queue, now_ns, false, &a));
-    kap_write_queue_answer(queue, 503, 30, KAP_STR(""), now_ns);
+    assert_true(kap_write_queue_begin_attempt(queue, now_ns, false, &a));
+    kap_write_queue_end_attempt(queue, 503, 30, KAP_STR(""), now_ns);
     rests(30);
     answers("a", 204, "");
 }
@@ -293,7 +294,7 @@ TEST_WITH(one_that_fails_at_all_loses_nothing, set_up, tear_down)
 TEST_WITH(a_dropped_database_is_made_again, set_up, tear_down)
 {
     struct kap_write_entry *e = request("a");
-    e->create = true;
+    e->creates_database = true;
     kap_write_queue_add(queue, e);
     answers("a", 404, "database not found: \"d\"");
     answers("make database", 200, "");
@@ -309,7 +310,7 @@ TEST_WITH(what_nobody_makes_is_waited_for, set_up, tear_down)
     answers("a", 404, "database not found: \"d\"");
     rests(15);
     answers("a", 401, "authorization failed");
-    kap_write_queue_hurry(queue); /* a new password */
+    kap_write_queue_skip_backoff(queue); /* a new password */
     answers("a", 204, "");
 }
 
@@ -329,9 +330,9 @@ TEST_WITH(parts_of_a_request_go_together, set_up, tear_down)
 {
     struct kap_write_attempt a;
     struct kap_write_entry *e = request("a");
-    e->more = true;
+    e->has_more = true;
     kap_write_queue_add(queue, e);
-    assert_false(kap_write_queue_next(queue, now_ns, false, &a));
+    assert_false(kap_write_queue_begin_attempt(queue, now_ns, false, &a));
     kap_write_queue_add(queue, request("b"));
     answers("ab", 204, "");
     assert_int_equal(count.done, 2);
@@ -347,9 +348,9 @@ TEST_WITH(a_request_is_reported_if_other_replicas_hold_any_of_its_parts, set_up,
     for (int shared = 0; shared < 4; shared++) {
         int64_t reported = 0;
         struct kap_write_entry *first = request("a"), *second = request("b");
-        first->more = true;
-        first->shared = shared & 1;
-        second->shared = shared & 2;
+        first->has_more = true;
+        first->is_shared = shared & 1;
+        second->is_shared = shared & 2;
         kap_write_queue_on_end(queue, count_reported, &reported);
         kap_write_queue_add(queue, first);
         kap_write_queue_add(queue, second);
@@ -374,7 +375,7 @@ static int set_up_disk(void **state)
     assert_non_null(mkdtemp(dir));
     folder = kap_asprintf("%s/q", dir);
     set_up(state);
-    kap_write_queue_keep(queue, place(), NULL);
+    kap_write_queue_attach_spool(queue, place(), NULL);
     return 0;
 }
 
@@ -394,7 +395,7 @@ static void restart(void)
     queue = kap_write_queue_new(KAP_STR("one"), kap_sym_c("d"), kap_sym_c("rp"));
     if (kap_spool_open(folder, 1000, NULL, &waiting, NULL) != KAP_OK)
         waiting = NULL;
-    kap_write_queue_keep(queue, place(), waiting);
+    kap_write_queue_attach_spool(queue, place(), waiting);
 }
 
 static void tick(void)
@@ -413,7 +414,7 @@ static int64_t waits(void)
 TEST_WITH(a_crash_costs_the_last_moment, set_up_disk, tear_down_disk)
 {
     struct kap_write_entry *e = request("c");
-    e->more = true;
+    e->has_more = true;
     add("a");
     add("b");
     kap_write_queue_add(queue, e);
@@ -450,7 +451,7 @@ TEST_WITH(behind_a_failure_memory_is_empty, set_up_disk, tear_down_disk)
     }
     kap_write_queue_stats(queue, &st);
     assert_int_equal(st.points, 10);
-    assert_in_range(st.memory, 1, 8); /* what is tried again */
+    assert_in_range(st.memory_bytes, 1, 8); /* what is tried again */
     answers("a", 204, "");
     answers("bcdefghij", 204, "");
     assert_int_equal(count.done, 10);
@@ -463,12 +464,12 @@ TEST_WITH(an_end_saves_all, set_up_disk, tear_down_disk)
 {
     struct kap_write_attempt a;
     struct kap_write_entry *e = request("d");
-    e->more = true;
+    e->has_more = true;
     add("a");
     add("b");
     answers("a", 0, "");
     now_ns += SECOND;
-    assert_true(kap_write_queue_next(queue, now_ns, false, &a));
+    assert_true(kap_write_queue_begin_attempt(queue, now_ns, false, &a));
     add("c");
     kap_write_queue_add(queue, e);
     kap_write_queue_abort(queue);
@@ -487,12 +488,12 @@ TEST_WITH(what_is_on_disk_is_cut_and_refused_as_well, set_up_disk, tear_down_dis
     answers("ab", 204, "");
     answers("cd", 400, "unable to parse");
     kap_write_queue_stats(queue, &st);
-    assert_int_equal(st.aside, 2);
+    assert_int_equal(st.rejected_on_disk, 2);
     restart();
-    assert_int_equal(kap_write_queue_retry(queue), 2);
+    assert_int_equal(kap_write_queue_retry_rejected(queue), 2);
     answers("cd", 204, "");
     kap_write_queue_stats(queue, &st);
-    assert_int_equal(st.aside, 0);
+    assert_int_equal(st.rejected_on_disk, 0);
     assert_int_equal(st.points, 0);
 }
 
@@ -510,7 +511,7 @@ TEST_WITH(only_the_lines_that_a_refusal_names_are_set_aside, set_up_disk, tear_d
     answers("fh", 204, "");
     assert_int_equal(count.done, 6);
     restart();
-    assert_int_equal(kap_write_queue_retry(queue), 2);
+    assert_int_equal(kap_write_queue_retry_rejected(queue), 2);
     answers("b", 204, "");
     answers("g", 204, "");
 }
@@ -531,13 +532,13 @@ TEST_WITH(stored_times_are_sent_in_a_precision_that_all_versions_know, set_up_di
              is_refused--) { /* A line that was set aside is not converted twice. */
             KAP_AUTO_BUF struct kap_buf lines = { 0 };
             struct kap_write_attempt a;
-            assert_true(kap_write_queue_next(queue, now_ns, true, &a));
-            if (a.packed)
+            assert_true(kap_write_queue_begin_attempt(queue, now_ns, true, &a));
+            if (a.is_gzipped)
                 unpack(a.lines, &lines);
             STR_EQ(kap_sym_str(a.precision), cases[i][1]);
-            STR_EQ(a.packed ? kap_buf_str(&lines) : a.lines, cases[i][2]);
-            kap_write_queue_answer(queue, is_refused ? 400 : 204, 0, KAP_STR(""), now_ns);
-            assert_int_equal(kap_write_queue_retry(queue), is_refused);
+            STR_EQ(a.is_gzipped ? kap_buf_str(&lines) : a.lines, cases[i][2]);
+            kap_write_queue_end_attempt(queue, is_refused ? 400 : 204, 0, KAP_STR(""), now_ns);
+            assert_int_equal(kap_write_queue_retry_rejected(queue), is_refused);
         }
     }
 }
@@ -586,9 +587,9 @@ static bool answer_any(uint64_t dice, char *taken)
     struct kap_write_attempt a;
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     now_ns += 20 * SECOND;
-    if (!kap_write_queue_next(queue, now_ns, dice & 4, &a))
+    if (!kap_write_queue_begin_attempt(queue, now_ns, dice & 4, &a))
         return false;
-    if (a.packed) {
+    if (a.is_gzipped) {
         unpack(a.lines, &lines);
         a.lines = kap_buf_str(&lines);
     }
@@ -598,7 +599,7 @@ static bool answer_any(uint64_t dice, char *taken)
             fail_msg("got %d after %d", *at - ' ', *taken);
         *taken = KAP_MAX(*taken, (char)(*at - ' '));
     }
-    kap_write_queue_answer(queue, is_taken ? 204 : dice & 2 && !is_one ? 413 : 503, 0, KAP_STR(""), now_ns);
+    kap_write_queue_end_attempt(queue, is_taken ? 204 : dice & 2 && !is_one ? 413 : 503, 0, KAP_STR(""), now_ns);
     return true;
 }
 
@@ -626,7 +627,7 @@ TEST_WITH(nothing_is_lost_whatever_happens, set_up_disk, tear_down_disk)
             continue;
         assert_int_equal(taken, sent);
         assert_int_equal(waits(), 0);
-        kap_write_queue_hurry(queue);
+        kap_write_queue_skip_backoff(queue);
     }
 }
 

@@ -135,7 +135,7 @@ static void know(struct node *n, const struct node *other)
     snprintf(address, sizeof address, "127.0.0.1:%d", kap_rpc_net_port(other->net));
     const struct kap_rpc_peer p = { kap_str(ids[other->number]), kap_str(address),
                                     other->tls ? kap_tls_key(other->tls) : KAP_STR("") };
-    kap_rpc_net_peers(n->net, &p, 1);
+    kap_rpc_net_set_peers(n->net, &p, 1);
 }
 
 enum { PATIENCE_MS = 60000 }; /* for what comes at once on an idle machine */
@@ -180,7 +180,7 @@ static int make_keys(void **state)
         return -1;
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
         snprintf(path, sizeof path, "%s/%zu.key", folder, i);
-        if (kap_tls_own(path, "test", &keys[i], &err) != KAP_OK)
+        if (kap_tls_new_self_signed(path, "test", &keys[i], &err) != KAP_OK)
             return -1;
     }
     return 0;
@@ -222,7 +222,7 @@ TEST_WITH(test_members_link_and_talk, set_up, tear_down)
         run_for(1);
     assert_int_equal(a.downs + b.downs, 0);
     assert_int_equal(kap_rpc_net_stats(a.net).connections, 1);
-    assert_true(kap_rpc_net_send(a.net, kap_str(ids[1]), KAP_RPC_DELIVERY, KAP_STR("hello")));
+    assert_true(kap_rpc_net_send(a.net, kap_str(ids[1]), KAP_RPC_REPLOG, KAP_STR("hello")));
     run_for(30);
     for (int i = 0; i < PATIENCE_MS && !b.last[0]; i++)
         run_for(1);
@@ -254,7 +254,7 @@ TEST_WITH(test_a_call_outlives_the_replacement_of_its_connection, set_up, tear_d
     assert_int_equal(listen(listener, 1), 0);
     assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &(socklen_t){ sizeof at }), 0);
     KAP_AUTO_FREE char *address = kap_asprintf("127.0.0.1:%d", ntohs(at.sin_port));
-    kap_rpc_net_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), kap_tls_key(b.tls) }, 1);
+    kap_rpc_net_set_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), kap_tls_key(b.tls) }, 1);
     know(&b, &a);
     run_until(&a.linked);
     run_until(&b.linked);
@@ -406,19 +406,19 @@ TEST_WITH(test_who_was_seen_is_dialled_anew, set_up, tear_down)
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%d", ntohs(at.sin_port));
     const struct kap_rpc_peer p = { kap_str(ids[1]), kap_str(address), kap_tls_key(keys[1]) };
-    kap_rpc_net_peers(a.net, &p, 1);
+    kap_rpc_net_set_peers(a.net, &p, 1);
     for (int i = 0; i < PATIENCE_MS && kap_rpc_net_stats(a.net).reconnects < 1; i++)
         run_for(1);
     const uint64_t nudged_ns = uv_hrtime();
-    kap_rpc_net_nudge(a.net, kap_str(ids[1]));
+    kap_rpc_net_redial(a.net, kap_str(ids[1]));
     run_for(20);
     assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 2);
-    kap_rpc_net_nudge(a.net, kap_str(ids[1]));                        /* that attempt has had no time yet */
+    kap_rpc_net_redial(a.net, kap_str(ids[1]));                       /* that attempt has had no time yet */
     const bool was_delayed = uv_hrtime() - nudged_ns >= 250 * KAP_MS; /* then it has */
     run_for(300);
     const uint64_t attempts = kap_rpc_net_stats(a.net).reconnects;
     assert_in_range(attempts, 2, was_delayed ? 3 : 2);
-    kap_rpc_net_nudge(a.net, kap_str(ids[1]));
+    kap_rpc_net_redial(a.net, kap_str(ids[1]));
     run_for(20);
     assert_int_equal(kap_rpc_net_stats(a.net).reconnects, attempts + 1);
     kap_rpc_net_close(a.net);
@@ -483,7 +483,7 @@ TEST_WITH(test_only_the_listed_key_is_a_member, set_up, tear_down)
     assert_non_null(strstr(a.notice, "that was vouched for"));
     assert_int_equal(a.hellos, 0); /* no message was exchanged */
     a.refuse = true;
-    know(&b, &a); /* the thief dials: the list decides, see kap_members_hello() */
+    know(&b, &a); /* the thief dials: the list decides, see kap_members_handle_hello() */
     for (int i = 0; i < PATIENCE_MS && !a.hellos; i++)
         run_for(1);
     assert_true(a.heard_key > 0);
@@ -610,7 +610,7 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
     node_open_with(&a, 0, cluster, NULL);
     const struct kap_rpc_peer listed = { kap_str(ids[1]), KAP_STR("127.0.0.1:1"), KAP_STR("") };
     struct kap_rpc_version known;
-    kap_rpc_net_peers(a.net, &listed, 1);
+    kap_rpc_net_set_peers(a.net, &listed, 1);
     assert_false(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
     const struct {
         uint32_t from, to, common;
@@ -670,7 +670,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
     assert_false(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
     char address[32]; /* It is linked at once, so this address is not dialled. */
     snprintf(address, sizeof address, "127.0.0.1:%d", kap_rpc_net_port(a.net));
-    kap_rpc_net_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), KAP_STR("") }, 1);
+    kap_rpc_net_set_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), KAP_STR("") }, 1);
     assert_true(a.linked);
     assert_true(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
     assert_int_equal(known.protocol, 6);
@@ -683,7 +683,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
 static int link_by_hand(struct node *a)
 {
     const struct kap_rpc_peer p = { kap_str(ids[1]), KAP_STR("127.0.0.1:1"), KAP_STR("") };
-    kap_rpc_net_peers(a->net, &p, 1);
+    kap_rpc_net_set_peers(a->net, &p, 1);
     const int s = dial_node(a);
     say_hello(s, 1, 7);
     run_until(&a->linked);
@@ -705,14 +705,14 @@ TEST_WITH(test_what_a_newer_member_says_does_no_harm, set_up, tear_down)
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     node_open_with(&a, 0, cluster, NULL);
     const int s = link_by_hand(&a);
-    say(s, 77, KAP_RPC_DELIVERY, 0, "a type to come");
+    say(s, 77, KAP_RPC_REPLOG, 0, "a type to come");
     say(s, KAP_RPC_MESSAGE, 99, 0, "a channel to come");
     say(s, KAP_RPC_REQUEST, 99, 5, "a question to come");
     const struct kap_rpc_frame f = read_until(s, KAP_RPC_ERROR, &bytes);
     assert_int_equal(f.id, 5);
     assert_int_equal(kap_rpc_failure_get(f.body, &err), KAP_EINVAL);
     assert_string_equal(err.msg, "unknown channel; is this member older than you?");
-    say(s, KAP_RPC_MESSAGE, KAP_RPC_DELIVERY, 0, "known");
+    say(s, KAP_RPC_MESSAGE, KAP_RPC_REPLOG, 0, "known");
     for (int i = 0; i < 3000 && !a.messages; i++)
         run_for(1);
     assert_string_equal(a.last, "5:known");
@@ -798,19 +798,19 @@ static struct kap_tls_stream *shake_hands(int s, struct kap_tls *tls)
     KAP_AUTO_BUF struct kap_buf plain = { 0 }, wire = { 0 };
     struct kap_str got = KAP_STR("");
     char bytes[16384];
-    for (int i = 0; i < PATIENCE_MS && !kap_tls_stream_ready(stream); i++) {
-        assert_int_equal(kap_tls_stream_open(stream, got, &plain, &wire, NULL), KAP_OK);
+    for (int i = 0; i < PATIENCE_MS && !kap_tls_stream_is_ready(stream); i++) {
+        assert_int_equal(kap_tls_stream_decrypt(stream, got, &plain, &wire, NULL), KAP_OK);
         if (wire.n)
             assert_int_equal(send(s, wire.p, wire.n, MSG_NOSIGNAL), wire.n);
         kap_buf_reset(&wire);
         ssize_t n = -1;
-        for (int k = 0; k < 3000 && n <= 0 && !kap_tls_stream_ready(stream); k++) {
+        for (int k = 0; k < 3000 && n <= 0 && !kap_tls_stream_is_ready(stream); k++) {
             run_for(1);
             n = recv(s, bytes, sizeof bytes, MSG_DONTWAIT);
         }
         got = kap_strn(bytes, n > 0 ? (size_t)n : 0);
     }
-    assert_true(kap_tls_stream_ready(stream));
+    assert_true(kap_tls_stream_is_ready(stream));
     return stream;
 }
 
@@ -844,7 +844,7 @@ TEST_WITH(test_garbage_inside_tls_costs_a_counter, set_up, tear_down)
             kap_buf_addc(&plain, (char)kap_random_u64(&random));
         if (i % 3 == 0) /* a frame that is said to be huge; or a small one of a strange type */
             memcpy(plain.p, "\x7f\xff\xff\xff", KAP_MIN(n, (size_t)4));
-        assert_int_equal(kap_tls_stream_seal(stream, kap_buf_str(&plain), &wire, NULL), KAP_OK);
+        assert_int_equal(kap_tls_stream_encrypt(stream, kap_buf_str(&plain), &wire, NULL), KAP_OK);
         if (i % 4 == 1) /* not even TLS any more */
             wire.p[wire.n / 2] ^= 1;
         send(s, wire.p, wire.n, MSG_NOSIGNAL);
@@ -871,7 +871,7 @@ TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
     snprintf(path, sizeof path, "%s/0.key", folder);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0600);
-    assert_int_equal(kap_tls_own(path, "test", &again, &err), KAP_OK);
+    assert_int_equal(kap_tls_new_self_signed(path, "test", &again, &err), KAP_OK);
     assert_true(kap_str_eq(kap_tls_key(again), kap_tls_key(keys[0])));
     kap_key_fingerprint(kap_tls_key(again), shown);
     assert_int_equal(strlen(shown), 39);
@@ -883,7 +883,7 @@ TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
     assert_false(kap_key_has_fingerprint(kap_tls_key(again), KAP_STR("")));
     kap_tls_free(again);
     assert_int_equal(chmod(path, 0644), 0);
-    assert_int_equal(kap_tls_own(path, "test", &again, &err), KAP_EINVAL);
+    assert_int_equal(kap_tls_new_self_signed(path, "test", &again, &err), KAP_EINVAL);
     assert_non_null(strstr(err.msg, path));
     assert_int_equal(chmod(path, 0600), 0);
 }

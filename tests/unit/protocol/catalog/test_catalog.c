@@ -74,19 +74,19 @@ TEST(for_how_long_one_lacks_changes)
 {
     struct rig *r = three();
     const struct kap_str other = kap_str(r->m[1].id);
-    assert_int_equal(kap_catalog_lags_for(r->m[0].catalog, other), 0);
+    assert_int_equal(kap_catalog_lag_ns(r->m[0].catalog, other), 0);
     r->lose_messages = true;
     rig_put(r, 0, "cpu", "v1");
     rig_run(r, 20 * KAP_S);
     rig_put(r, 0, "mem", "v1");
     rig_run(r, 20 * KAP_S);
-    assert_in_range(kap_catalog_lags_for(r->m[0].catalog, other), 39 * KAP_S, 41 * KAP_S);
+    assert_in_range(kap_catalog_lag_ns(r->m[0].catalog, other), 39 * KAP_S, 41 * KAP_S);
     rig_link(r, 0, 1, false);
     rig_link(r, 0, 1, true);
-    assert_in_range(kap_catalog_lags_for(r->m[0].catalog, other), 0, KAP_S);
+    assert_in_range(kap_catalog_lag_ns(r->m[0].catalog, other), 0, KAP_S);
     r->lose_messages = false;
     rig_run(r, 20 * KAP_S);
-    assert_int_equal(kap_catalog_lags_for(r->m[0].catalog, other), 0);
+    assert_int_equal(kap_catalog_lag_ns(r->m[0].catalog, other), 0);
     rig_free(r);
 }
 
@@ -99,7 +99,7 @@ TEST(a_deletion_wins_over_who_missed_it)
     rig_drop(r, 0, "cpu");
     rig_run(r, 7 * 24 * KAP_HOUR / 1000); /* ten minutes of ticks; tombstones do not age */
     STR_EQ(rig_get(r, 1, "cpu"), "-");
-    assert_true(kap_catalog_was_dropped(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("cpu")));
+    assert_true(kap_catalog_has_tombstone(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("cpu")));
     rig_start(r, 2);
     STR_EQ(rig_get(r, 2, "cpu"), "v1"); /* its disk still has it */
     rig_list_all(r);
@@ -144,7 +144,7 @@ TEST(a_tombstone_goes_when_all_have_seen_it)
     rig_run(r, 120 * KAP_S);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(kap_catalog_stats(r->m[i].catalog).tombstones, 0);
-        assert_false(kap_catalog_was_dropped(r->m[i].catalog, KAP_CATALOG_TASK, KAP_STR("cpu")));
+        assert_false(kap_catalog_has_tombstone(r->m[i].catalog, KAP_CATALOG_TASK, KAP_STR("cpu")));
     }
     assert_true(agree(r));
     rig_put(r, 1, "cpu", "again");
@@ -254,7 +254,7 @@ TEST(a_restart_finds_what_was_stored)
     assert_true(rig_digest(r, 0) == digest);
     STR_EQ(rig_get(r, 0, "cpu"), "v1");
     STR_EQ(rig_get(r, 0, "disk"), "-");
-    assert_true(kap_catalog_was_dropped(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("mem")));
+    assert_true(kap_catalog_has_tombstone(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("mem")));
     rig_put(r, 0, "cpu", "v2"); /* newer than all that was loaded */
     rig_list_all(r);
     rig_run(r, 20 * KAP_S);
@@ -276,8 +276,8 @@ static void with_a_clock_off(int members, int64_t off_ns)
     rig_put(r, 1, "cpu", "second");
     rig_pump(r);
     STR_EQ(rig_get(r, 0, "cpu"), "second");
-    const int64_t apart = kap_catalog_clock_ahead(r->m[1].catalog, kap_str(r->m[0].id)) -
-                          kap_catalog_clock_ahead(r->m[1].catalog, kap_str(r->m[1].id));
+    const int64_t apart = kap_catalog_clock_ahead_ns(r->m[1].catalog, kap_str(r->m[0].id)) -
+                          kap_catalog_clock_ahead_ns(r->m[1].catalog, kap_str(r->m[1].id));
     assert_true(apart == off_ns);
 
     /* Changes that do not know of each other: the later one wins, on whichever side it is made. */
@@ -427,12 +427,12 @@ TEST(limits)
 TEST(what_cannot_be_read_costs_a_counter)
 {
     struct rig *r = three();
-    kap_catalog_message(r->m[0].catalog, kap_str(r->m[1].id), KAP_STR("\xff\xff\xff"));
+    kap_catalog_receive(r->m[0].catalog, kap_str(r->m[1].id), KAP_STR("\xff\xff\xff"));
     assert_int_equal(r->m[0].bad, 1);
     assert_int_equal(kap_catalog_stats(r->m[0].catalog).bad_messages, 1);
-    kap_catalog_message(r->m[0].catalog, KAP_STR("stranger"), KAP_STR("\xff\xff\xff"));
+    kap_catalog_receive(r->m[0].catalog, KAP_STR("stranger"), KAP_STR("\xff\xff\xff"));
     assert_int_equal(r->m[0].bad, 1); /* messages of other processes are not read */
-    kap_catalog_stored(r->m[0].catalog, 12345, true);
+    kap_catalog_store_done(r->m[0].catalog, 12345, true);
     rig_free(r);
 }
 

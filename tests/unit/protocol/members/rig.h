@@ -168,7 +168,7 @@ static inline void rig_changed(void *ctx, const struct kap_catalog_entry *e, boo
     (void)local;
     m->changed++;
     if (e->kind == KAP_CATALOG_MEMBER && m->members)
-        kap_members_changed(m->members, e);
+        kap_members_handle_change(m->members, e);
 }
 
 static inline void rig_done(void *ctx, uint64_t token, enum kap_status status)
@@ -267,7 +267,7 @@ static inline void rig_members_notice(void *ctx, const char *text, struct kap_st
     m->notices++;
 }
 
-static inline bool rig_consents(void *ctx, const struct kap_join *join, struct kap_str proof)
+static inline bool rig_consents(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
 {
     const struct rig_member *m = ctx;
     (void)join;
@@ -296,9 +296,11 @@ static inline void rig_start(struct rig *r, int number)
     struct rig_member *m = &r->m[number];
     const struct kap_catalog_io io = { rig_send,    rig_store, rig_forget, rig_watermark,
                                        rig_changed, rig_done,  rig_notice, m };
-    const struct kap_catalog_config config = {
-        .self = kap_str(m->id), .clock = &m->clock, .full_sync_ns = 60 * KAP_S, .keeps = rig_keeps, .faults = r->faults
-    };
+    const struct kap_catalog_config config = { .self = kap_str(m->id),
+                                               .clock = &m->clock,
+                                               .full_sync_ns = 60 * KAP_S,
+                                               .should_keep_own = rig_keeps,
+                                               .faults = r->faults };
     m->catalog = kap_catalog_new(&config, &io);
     kap_catalog_load_watermark(m->catalog, m->watermark);
     for (size_t i = 0; i < m->n_rows; i++) {
@@ -323,7 +325,7 @@ static inline void rig_start(struct rig *r, int number)
     struct kap_members_config c = { .cluster_id = kap_str(m->cluster_id),
                                     .catalog = m->catalog,
                                     .random = &m->random,
-                                    .keyring = true,
+                                    .manages_keyring = true,
                                     .join = { r->join, r->njoin, kap_str(m->secret), r->has_ca },
                                     .self = { .gossip_address = KAP_STR("g:9090"),
                                               .rpc_address = kap_str(m->says[0] ? m->says : m->address),
@@ -347,7 +349,7 @@ static inline void rig_kill(struct rig *r, int number)
     m->life++;
     for (int i = 0; i < r->n; i++) {
         if (i != number && r->m[i].up && r->m[i].linked[number])
-            kap_catalog_link(r->m[i].catalog, kap_str(m->id), false);
+            kap_catalog_set_link(r->m[i].catalog, kap_str(m->id), false);
         r->m[i].linked[number] = m->linked[i] = false;
     }
 }
@@ -417,30 +419,30 @@ static inline void rig_handle(struct rig *r, struct rig_item *it)
     switch (it->what) {
     case RIG_MESSAGE:
         if (reached && !r->lose_messages && to->linked[it->from])
-            kap_catalog_message(to->catalog, kap_str(r->m[it->from].id), kap_buf_str(&it->bytes));
+            kap_catalog_receive(to->catalog, kap_str(r->m[it->from].id), kap_buf_str(&it->bytes));
         break;
     case RIG_CALL:
         if (reached)
-            kap_members_request(to->members, kap_str(r->m[it->from].id), kap_str(r->m[it->from].key),
-                                (uint64_t)it->from << 32 | it->token, kap_buf_str(&it->bytes));
+            kap_members_handle_call(to->members, kap_str(r->m[it->from].id), kap_str(r->m[it->from].key),
+                                    (uint64_t)it->from << 32 | it->token, kap_buf_str(&it->bytes));
         else if (r->m[it->from].up)
-            kap_members_answer(r->m[it->from].members, it->token, kap_fail(&err, KAP_EIO, "connection refused"),
-                               KAP_STR(""), KAP_STR(""), &err);
+            kap_members_handle_response(r->m[it->from].members, it->token,
+                                        kap_fail(&err, KAP_EIO, "connection refused"), KAP_STR(""), KAP_STR(""), &err);
         break;
     case RIG_ANSWER:
         if (reached)
-            kap_members_answer(to->members, it->token, KAP_OK, kap_str(r->m[it->from].key), kap_buf_str(&it->bytes),
-                               NULL);
+            kap_members_handle_response(to->members, it->token, KAP_OK, kap_str(r->m[it->from].key),
+                                        kap_buf_str(&it->bytes), NULL);
         else if (to->up)
-            kap_members_answer(to->members, it->token, kap_fail(&err, KAP_ETIMEOUT, "no answer in time"), KAP_STR(""),
-                               KAP_STR(""), &err);
+            kap_members_handle_response(to->members, it->token, kap_fail(&err, KAP_ETIMEOUT, "no answer in time"),
+                                        KAP_STR(""), KAP_STR(""), &err);
         break;
     case RIG_STORE:
         if (!to->up || it->life != to->life)
             break; /* lost in the crash */
         if (!to->disk_fails)
             rig_write(to, it);
-        kap_catalog_stored(to->catalog, it->token, !to->disk_fails);
+        kap_catalog_store_done(to->catalog, it->token, !to->disk_fails);
         break;
     }
 }
@@ -450,8 +452,8 @@ static inline void rig_link(struct rig *r, int a, int b, bool up)
     if (r->m[a].linked[b] == up)
         return;
     r->m[a].linked[b] = r->m[b].linked[a] = up;
-    kap_catalog_link(r->m[a].catalog, kap_str(r->m[b].id), up);
-    kap_catalog_link(r->m[b].catalog, kap_str(r->m[a].id), up);
+    kap_catalog_set_link(r->m[a].catalog, kap_str(r->m[b].id), up);
+    kap_catalog_set_link(r->m[b].catalog, kap_str(r->m[a].id), up);
 }
 
 /* Passes new lists to the catalogs, and has listed members exchange hellos. */
@@ -463,11 +465,11 @@ static inline void rig_follow_lists(struct rig *r)
             continue;
         struct kap_str ids[RIG_MOST];
         size_t n = 0;
-        kap_members_claim(m->members);
+        kap_members_claim_own_entry(m->members);
         m->list_dirty = false;
         for (; n < kap_members_count(m->members) && n < RIG_MOST; n++)
             ids[n] = kap_str(kap_members_at(m->members, n)->id);
-        kap_catalog_members(m->catalog, ids, n);
+        kap_catalog_set_members(m->catalog, ids, n);
     }
 }
 
@@ -484,10 +486,10 @@ static inline void rig_hello(struct rig *r, int a, int b)
             rig_link(r, a, b, false);
         return;
     }
-    const enum kap_rpc_welcome wx = kap_members_hello(x->members, kap_str(y->id), kap_str(y->cluster_id),
-                                                      kap_str(y->address), kap_str(y->key));
-    const enum kap_rpc_welcome wy = kap_members_hello(y->members, kap_str(x->id), kap_str(x->cluster_id),
-                                                      kap_str(x->address), kap_str(x->key));
+    const enum kap_rpc_welcome wx = kap_members_handle_hello(x->members, kap_str(y->id), kap_str(y->cluster_id),
+                                                             kap_str(y->address), kap_str(y->key));
+    const enum kap_rpc_welcome wy = kap_members_handle_hello(y->members, kap_str(x->id), kap_str(x->cluster_id),
+                                                             kap_str(x->address), kap_str(x->key));
     rig_link(r, a, b, wx == KAP_WELCOME_MEMBER && wy == KAP_WELCOME_MEMBER);
 }
 
@@ -581,7 +583,7 @@ static inline void rig_list_all(struct rig *r)
         ids[i] = kap_str(r->m[i].id);
     for (int i = 0; i < r->n; i++)
         if (r->m[i].up)
-            kap_catalog_members(r->m[i].catalog, ids, (size_t)r->n);
+            kap_catalog_set_members(r->m[i].catalog, ids, (size_t)r->n);
     for (int a = 0; a < r->n; a++)
         for (int b = a + 1; b < r->n; b++)
             if (r->m[a].up && r->m[b].up)

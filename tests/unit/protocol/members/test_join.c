@@ -75,7 +75,7 @@ static void must_be_one(struct rig *r, uint64_t seed, int seconds)
     for (int i = 0; i < r->n; i++) {
         print_message("m%d %s: %zu members, cluster %s\n", i, r->m[i].id, kap_members_count(r->m[i].members),
                       r->m[i].cluster_id);
-        kap_members_join_problems(r->m[i].members, r->now_ns, print_problem, NULL);
+        kap_members_each_join_problem(r->m[i].members, r->now_ns, print_problem, NULL);
     }
     fail_msg("seed %llu: no single cluster", (unsigned long long)seed);
 }
@@ -96,7 +96,7 @@ static void add_text(void *ctx, const char *text, bool may_pass)
 static struct texts problems(const struct rig *r, int member)
 {
     struct texts t = { 0 };
-    kap_members_join_problems(r->m[member].members, r->now_ns, add_text, &t);
+    kap_members_each_join_problem(r->m[member].members, r->now_ns, add_text, &t);
     return t;
 }
 
@@ -156,8 +156,8 @@ TEST(a_copy_that_cannot_store_a_new_identity_is_excluded)
     r->m[0].disk_fails = r->m[1].disk_fails = true;
     start_all(r);
     rig_run(r, 30 * KAP_S);
-    const char *first = kap_members_exclusion(r->m[0].members),
-               *why = first ? first : kap_members_exclusion(r->m[1].members);
+    const char *first = kap_members_get_exclusion(r->m[0].members),
+               *why = first ? first : kap_members_get_exclusion(r->m[1].members);
     assert_true(why && strstr(why, "cannot store a new one"));
     rig_free(r);
 }
@@ -351,17 +351,17 @@ TEST(a_removed_member_stays_out_until_it_is_added)
         assert_int_equal(kap_members_count(r->m[by].members), 2);
         expect_problem(r, out, "this server was removed from its cluster; 'kapacitor-ctl member add m");
         assert_string_equal(problems(r, by).text, "");
-        assert_null(kap_members_exclusion(r->m[by].members));
-        assert_non_null(strstr(kap_members_exclusion(r->m[out].members), "was removed"));
+        assert_null(kap_members_get_exclusion(r->m[by].members));
+        assert_non_null(strstr(kap_members_get_exclusion(r->m[out].members), "was removed"));
         rig_kill(r, out);
         rig_start(r, out);
         rig_run(r, 2 * KAP_S);
-        assert_non_null(strstr(kap_members_exclusion(r->m[out].members), "was removed"));
+        assert_non_null(strstr(kap_members_get_exclusion(r->m[out].members), "was removed"));
         kap_members_add(r->m[by].members, kap_str(r->m[out].address), KAP_STR(""), 8);
         rig_run(r, 5 * KAP_S);
         assert_true(is_one(r));
         assert_string_equal(problems(r, out).text, "");
-        assert_null(kap_members_exclusion(r->m[out].members));
+        assert_null(kap_members_get_exclusion(r->m[out].members));
         rig_free(r);
     }
 }
@@ -472,7 +472,7 @@ static struct rig *cluster_and_a_lone_server(void)
     rig_put(r, 0, "cpu", "of the cluster");
     rig_run(r, 20 * KAP_S);
     assert_int_equal(kap_members_count(r->m[0].members), 2);
-    assert_null(kap_members_exclusion(r->m[2].members));
+    assert_null(kap_members_get_exclusion(r->m[2].members));
     return r;
 }
 
@@ -489,18 +489,18 @@ TEST(a_refused_server_is_excluded_while_its_cluster_answers)
     for (int round = 0; round < 3; round++) {
         set_cut(r, 2, false);
         rig_run(r, 20 * KAP_S);
-        assert_non_null(strstr(kap_members_exclusion(r->m[2].members), "contradict each other (task cpu)"));
+        assert_non_null(strstr(kap_members_get_exclusion(r->m[2].members), "contradict each other (task cpu)"));
         set_cut(r, 2, true);
         rig_run(r, 8 * KAP_S);
-        assert_non_null(kap_members_exclusion(r->m[2].members));
+        assert_non_null(kap_members_get_exclusion(r->m[2].members));
         rig_run(r, 22 * KAP_S);
-        assert_null(kap_members_exclusion(r->m[2].members));
+        assert_null(kap_members_get_exclusion(r->m[2].members));
     }
     set_cut(r, 2, false);
     rig_run(r, 20 * KAP_S);
     rig_drop(r, 2, "cpu");
     must_be_one(r, 0, 15);
-    assert_null(kap_members_exclusion(r->m[2].members));
+    assert_null(kap_members_get_exclusion(r->m[2].members));
     rig_free(r);
 }
 

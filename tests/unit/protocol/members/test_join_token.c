@@ -12,14 +12,14 @@ static const struct kap_clock test_clock = { mono, mono, NULL };
 
 #define CLUSTER "876ddfb4-1879-4f40-87e2-4080c04d3096"
 #define OTHER "13eeefdd-41b5-453f-928e-cb9c55fd2a5d"
-static const struct kap_join ours = { { CLUSTER, 36 }, { "adder", 5 }, { "member", 6 } };
+static const struct kap_join_parties ours = { { CLUSTER, 36 }, { "adder", 5 }, { "member", 6 } };
 
-static bool has(struct kap_join_tokens *c, const struct kap_join *join, const char *token,
-                const struct kap_join *proved)
+static bool has(struct kap_join_tokens *c, const struct kap_join_parties *join, const char *token,
+                const struct kap_join_parties *proved)
 {
     unsigned char proof[KAP_JOIN_PROOF_BYTES];
     kap_join_prove(kap_str(token), proved, proof);
-    return kap_join_tokens_has(c, join, kap_strn((const char *)proof, sizeof proof));
+    return kap_join_tokens_redeem(c, join, kap_strn((const char *)proof, sizeof proof));
 }
 
 TEST(a_token_is_good_once_and_for_who_proves_it)
@@ -30,12 +30,12 @@ TEST(a_token_is_good_once_and_for_who_proves_it)
     kap_join_tokens_create(c, next);
     assert_int_equal(strlen(token), KAP_JOIN_TOKEN_LEN);
     assert_string_not_equal(token, next);
-    assert_false(kap_join_tokens_has(c, &ours, KAP_STR("")));
-    assert_false(kap_join_tokens_has(c, &ours, kap_str(token))); /* the token itself proves nothing */
+    assert_false(kap_join_tokens_redeem(c, &ours, KAP_STR("")));
+    assert_false(kap_join_tokens_redeem(c, &ours, kap_str(token))); /* the token itself proves nothing */
     assert_false(has(c, &ours, "0000", &ours));
     assert_false(has(c, &ours, "", &ours));
 
-    struct kap_join elsewhere = ours; /* a process that received the proof cannot use it */
+    struct kap_join_parties elsewhere = ours; /* a process that received the proof cannot use it */
     elsewhere.adder_key = KAP_STR("thief");
     assert_false(has(c, &elsewhere, token, &ours));
     elsewhere = ours;
@@ -43,8 +43,8 @@ TEST(a_token_is_good_once_and_for_who_proves_it)
     assert_false(has(c, &elsewhere, token, &ours));
 
     assert_true(has(c, &ours, token, &ours));
-    assert_true(kap_join_tokens_has(c, &ours, KAP_STR(""))); /* this cluster may continue */
-    assert_false(kap_join_tokens_has(c, &elsewhere, KAP_STR("")));
+    assert_true(kap_join_tokens_redeem(c, &ours, KAP_STR(""))); /* this cluster may continue */
+    assert_false(kap_join_tokens_redeem(c, &elsewhere, KAP_STR("")));
     assert_false(has(c, &elsewhere, token, &elsewhere)); /* it is used up */
     kap_join_tokens_free(c);
 }

@@ -40,7 +40,7 @@ static void settle_all(struct rig *r, int n)
             if (j != i && r->m[i].linked[j])
                 linked[k++] = kap_str(r->m[j].id);
         if (r->m[i].up && k > 0)
-            kap_keyring_settle(r->m[i].catalog, kap_str(r->m[i].id), linked, k);
+            kap_keyring_advance(r->m[i].catalog, kap_str(r->m[i].id), linked, k);
     }
 }
 

@@ -48,7 +48,7 @@ TEST(alone_it_is_uninitialized)
 {
     struct rig *r = cluster_of(1);
     assert_int_equal(count(r, 0), 1);
-    assert_false(kap_members_initialized(r->m[0].members));
+    assert_false(kap_members_is_initialized(r->m[0].members));
     assert_string_equal(kap_members_at(r->m[0].members, 0)->id, r->m[0].id);
     assert_null(kap_members_at(r->m[0].members, 1));
     rig_free(r);
@@ -64,7 +64,7 @@ TEST(an_add_makes_both_initialized_under_the_adders_id)
         assert_string_equal(r->m[i].cluster_id, adders);
         assert_string_equal(kap_members_cluster_id(r->m[i].members), adders);
         assert_int_equal(count(r, i), 2);
-        assert_true(kap_members_initialized(r->m[i].members));
+        assert_true(kap_members_is_initialized(r->m[i].members));
     }
     STR_EQ(kap_members_at(r->m[1].members, 1)->rpc_address, "m0:9091");
     rig_free(r);
@@ -250,7 +250,7 @@ TEST(the_last_one_left_keeps_the_cluster_id)
     assert_string_equal(r->m[1].cluster_id, old);
     assert_string_not_equal(r->m[0].cluster_id, old);
     assert_int_equal(count(r, 1), 1);
-    assert_false(kap_members_initialized(r->m[1].members));
+    assert_false(kap_members_is_initialized(r->m[1].members));
     added(r, 1, 3);
     assert_string_equal(r->m[3].cluster_id, old);
     rig_free(r);
@@ -354,7 +354,7 @@ TEST(adding_again_mends_addresses)
     for (int at = 0; at < 3; at++)
         for (int of = 0; of < 3; of++)
             STR_EQ(address_of(r, at, of), r->m[of].address);
-    kap_members_moved(r->m[2].members, KAP_STR("fd00::2"));
+    kap_members_set_own_ip(r->m[2].members, KAP_STR("fd00::2"));
     STR_EQ(address_of(r, 2, 2), "[fd00::2]:9091");
     rig_free(r);
 }
@@ -402,7 +402,7 @@ TEST(all_show_the_same_order)
     for (int i = 0; i < 4; i++) {
         static const int want[] = { 1, 3, 0, 2 };
         size_t order[KAP_MEMBERS_MAX];
-        kap_members_order(r->m[i].members, order);
+        kap_members_get_order(r->m[i].members, order);
         for (size_t k = 0; k < 4; k++)
             assert_string_equal(kap_members_at(r->m[i].members, order[k])->id, r->m[want[k]].id);
     }
@@ -429,19 +429,19 @@ TEST(two_adders_at_once_do_not_share_one)
 TEST(strangers_get_nothing)
 {
     struct rig *r = cluster_of(2);
-    assert_int_equal(kap_members_hello(r->m[0].members, kap_str(r->m[2].id), kap_str(r->m[2].cluster_id),
-                                       kap_str(r->m[2].address), kap_str(r->m[2].key)),
+    assert_int_equal(kap_members_handle_hello(r->m[0].members, kap_str(r->m[2].id), kap_str(r->m[2].cluster_id),
+                                              kap_str(r->m[2].address), kap_str(r->m[2].key)),
                      KAP_WELCOME_STRANGER);
     /* It claims our cluster, but was never added. */
-    assert_int_equal(kap_members_hello(r->m[0].members, kap_str(r->m[2].id), kap_str(r->m[0].cluster_id),
-                                       kap_str(r->m[2].address), kap_str(r->m[2].key)),
+    assert_int_equal(kap_members_handle_hello(r->m[0].members, kap_str(r->m[2].id), kap_str(r->m[0].cluster_id),
+                                              kap_str(r->m[2].address), kap_str(r->m[2].key)),
                      KAP_WELCOME_STRANGER);
     /* A second process with our own ID. */
-    assert_int_equal(kap_members_hello(r->m[0].members, kap_str(r->m[0].id), kap_str(r->m[0].cluster_id),
-                                       kap_str(r->m[2].address), kap_str(r->m[2].key)),
+    assert_int_equal(kap_members_handle_hello(r->m[0].members, kap_str(r->m[0].id), kap_str(r->m[0].cluster_id),
+                                              kap_str(r->m[2].address), kap_str(r->m[2].key)),
                      KAP_WELCOME_STRANGER);
-    kap_members_request(r->m[0].members, KAP_STR("x"), KAP_STR(""), 2ull << 32, KAP_STR("\xff\xff"));
-    kap_members_answer(r->m[0].members, 4711, KAP_OK, KAP_STR(""), KAP_STR("\xff"), NULL);
+    kap_members_handle_call(r->m[0].members, KAP_STR("x"), KAP_STR(""), 2ull << 32, KAP_STR("\xff\xff"));
+    kap_members_handle_response(r->m[0].members, 4711, KAP_OK, KAP_STR(""), KAP_STR("\xff"), NULL);
     assert_int_equal(count(r, 0), 2);
     rig_free(r);
 }
@@ -483,8 +483,8 @@ TEST(a_member_with_another_key_is_refused_and_named)
     struct rig *r = cluster_of(2);
     char shown[KAP_FINGERPRINT_BYTES];
     snprintf(r->m[1].key, sizeof r->m[1].key, "stolen");
-    assert_int_equal(kap_members_hello(r->m[0].members, kap_str(r->m[1].id), kap_str(r->m[0].cluster_id),
-                                       kap_str(r->m[1].address), kap_str(r->m[1].key)),
+    assert_int_equal(kap_members_handle_hello(r->m[0].members, kap_str(r->m[1].id), kap_str(r->m[0].cluster_id),
+                                              kap_str(r->m[1].address), kap_str(r->m[1].key)),
                      KAP_WELCOME_REFUSED);
     assert_non_null(strstr(r->m[0].last_notice, kap_key_fingerprint(kap_str("stolen"), shown)));
     /* Nor is it added again under the new key. */

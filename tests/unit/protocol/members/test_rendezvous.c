@@ -28,10 +28,10 @@ TEST(as_many_as_asked_for_each_once)
                 for (size_t k = 0; k < want; k++) {
                     assert_false(seen[got[k]]);
                     seen[got[k]] = true;
-                    assert_true(k == 0 || kap_rendezvous_before(key, members[got[k - 1]], members[got[k]]));
+                    assert_true(k == 0 || kap_rendezvous_ranks_before(key, members[got[k - 1]], members[got[k]]));
                 }
                 for (size_t m = 0; m < n; m++)
-                    assert_int_equal(kap_rendezvous_has(key, members, n, redundancy, m), seen[m]);
+                    assert_int_equal(kap_rendezvous_is_selected(key, members, n, redundancy, m), seen[m]);
             }
         }
     }
@@ -89,17 +89,17 @@ TEST(nobody_owns_among_nobody)
     uint32_t got[1];
     assert_int_equal(kap_rendezvous_rank(KAP_STR("t"), NULL, 0, 3, got), 0);
     assert_int_equal(kap_rendezvous_rank(KAP_STR("t"), NULL, 0, 0, got), 0);
-    assert_false(kap_rendezvous_has(KAP_STR("t"), NULL, 0, 0, 0));
+    assert_false(kap_rendezvous_is_selected(KAP_STR("t"), NULL, 0, 0, 0));
 }
 
 TEST(an_order_is_strict)
 {
-    assert_false(kap_rendezvous_before(KAP_STR("t"), members[0], members[0]));
+    assert_false(kap_rendezvous_ranks_before(KAP_STR("t"), members[0], members[0]));
     for (int a = 0; a < MEMBERS; a++)
         for (int b = 0; b < MEMBERS; b++)
             if (a != b)
-                assert_true(kap_rendezvous_before(KAP_STR("t"), members[a], members[b]) !=
-                            kap_rendezvous_before(KAP_STR("t"), members[b], members[a]));
+                assert_true(kap_rendezvous_ranks_before(KAP_STR("t"), members[a], members[b]) !=
+                            kap_rendezvous_ranks_before(KAP_STR("t"), members[b], members[a]));
 }
 
 int main(void)

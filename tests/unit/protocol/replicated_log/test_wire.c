@@ -90,10 +90,10 @@ TEST(a_core_survives_rubbish)
     struct kap_random random;
     kap_random_seed(&random, 7);
     for (int i = 0; i < 2; i++)
-        kap_replog_members(cores[i], members, 2);
+        kap_replog_set_members(cores[i], members, 2);
     for (int i = 0; i < 6; i++) { /* they learn each other's process */
         kap_replog_tick(cores[i % 2]);
-        kap_replog_message(cores[!(i % 2)], members[i % 2].id, kap_buf_str(&sent));
+        kap_replog_receive(cores[!(i % 2)], members[i % 2].id, kap_buf_str(&sent));
     }
     KAP_AUTO_BUF struct kap_buf message = { 0 };
     for (int i = 0; i < 20000; i++) {
@@ -103,7 +103,7 @@ TEST(a_core_survives_rubbish)
             message.p[kap_random_below(&random, message.n)] = (char)kap_random_u64(&random);
         for (uint64_t n = kap_random_below(&random, 60); n > 0; n--)
             kap_buf_addc(&message, (char)kap_random_below(&random, kap_random_below(&random, 2) ? 16 : 256));
-        kap_replog_message(cores[0], KAP_STR("b"), kap_buf_str(&message));
+        kap_replog_receive(cores[0], KAP_STR("b"), kap_buf_str(&message));
     }
     for (int i = 0; i < 2; i++)
         kap_replog_free(cores[i]);

@@ -13,7 +13,7 @@ static void check(enum kap_definition_kind kind, const char *id, const char *bef
                   const char *wanted)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_audit_difference(config, kind, kap_str(id), kap_str(before), kap_str(after), &out);
+    kap_audit_write_difference(config, kind, kap_str(id), kap_str(before), kap_str(after), &out);
     assert_string_equal(out.n ? out.p : "", wanted);
 }
 
@@ -59,8 +59,8 @@ static void check_hidden(enum kap_definition_kind kind, const char *id, json_t *
     json_decref(definition);
     for (int deletes = 0; deletes < 2; deletes++) {
         KAP_AUTO_BUF struct kap_buf out = { 0 };
-        kap_audit_difference(config, kind, kap_str(id), kap_str(deletes ? text : ""), kap_str(deletes ? "" : text),
-                             &out);
+        kap_audit_write_difference(config, kind, kap_str(id), kap_str(deletes ? text : ""),
+                                   kap_str(deletes ? "" : text), &out);
         if (!out.n || strstr(out.p, "marker") || !strstr(out.p, "plain"))
             fail_msg("%s gives %s", text, out.p);
     }

@@ -4,7 +4,7 @@
 #include "base/random.h"
 #include "server/crash/list.h"
 
-#define DAY_NS (KAP_CRASHES_APART_NS / 7)
+#define DAY_NS (KAP_CRASHES_WINDOW_NS / 7)
 
 static bool add_of(json_t *list, const char *member, int64_t time_ns, const char *version, const char *work)
 {
@@ -107,7 +107,7 @@ TEST(crashes_without_blame_do_not_displace_a_quarantine)
 static bool send_list(const json_t *from, json_t *to)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_crash_list_text(from, &text);
+    kap_crash_list_write(from, &text);
     return kap_crash_list_merge(to, kap_buf_str(&text));
 }
 

@@ -28,7 +28,7 @@ static int start(void **cmocka_state)
     struct kap_error err;
     kap_log_set_level(KAP_LOG_OFF);
     now_ns = 1500000000 * KAP_S;
-    definitions = kap_definitions_memory();
+    definitions = kap_definitions_memory_new();
     api = (struct kap_api){ .clock = &test_clock, .started_ns = now_ns };
     const struct kap_engine_options engine = { .workers = 1, .services = &services, .clock = &test_clock };
     OK(kap_engine_new(&engine, &api.engine, &err), &err);
@@ -69,7 +69,7 @@ static bool moves_with(const char *line)
     now_ns += KAP_S;
     OK(kap_engine_write(api.engine, &w, NULL, &err), &err);
     kap_engine_drain(api.engine);
-    return kap_heartbeat_data_moved(data);
+    return kap_heartbeat_data_poll(data);
 }
 
 TEST_WITH(what_timers_emit_is_no_data, start, stop)

@@ -294,7 +294,7 @@ TEST(state_moves_between_numbers_of_workers)
             if (part)
                 assert_int_equal(kap_engine_task_save(e, id_of(i, id), &snapshots[i], &err), KAP_OK);
             else
-                assert_int_equal(kap_engine_stop_saving(e, id_of(i, id), &snapshots[i], NULL, &err), KAP_OK);
+                assert_int_equal(kap_engine_stop_and_save(e, id_of(i, id), &snapshots[i], NULL, &err), KAP_OK);
         }
         kap_engine_free(e);
     }
@@ -370,7 +370,7 @@ TEST(a_failing_task_stops_at_the_same_point)
         feed(e, 0, LINES);
         KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("0"));
         assert_string_equal(error, "gather3: time 200000 has come");
-        assert_true(kap_engine_executing(e, KAP_STR("1")));
+        assert_true(kap_engine_is_executing(e, KAP_STR("1")));
         kap_engine_free(e);
         take_gathered(k ? got : want);
         if (k)
@@ -387,12 +387,12 @@ TEST(a_memory_budget_ends_the_task_alone)
         struct kap_engine *e = make(how);
         start(e, 0, "s|window().periodCount(1000000).everyCount(1000000)|mean('v')|gather()", KAP_STR(""));
         start(e, 1, "s|eval(lambda: \"v\").as('x')|gather()", KAP_STR(""));
-        for (int i = 0; i < 20 && kap_engine_executing(e, KAP_STR("0")); i++)
+        for (int i = 0; i < 20 && kap_engine_is_executing(e, KAP_STR("0")); i++)
             feed(e, i * LINES, (i + 1) * LINES);
         KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("0"));
         assert_non_null(strstr(error, "window2: the task holds 30"));
         assert_non_null(strstr(error, "more than twice its memory budget of 150000"));
-        assert_true(kap_engine_executing(e, KAP_STR("1")));
+        assert_true(kap_engine_is_executing(e, KAP_STR("1")));
         kap_engine_free(e);
         for (size_t i = 0; i < TASKS_MAX; i++)
             kap_buf_done(&gathered[i]);

@@ -69,7 +69,7 @@ static const struct kap_node_run sink_run = { .group_size = sizeof(int64_t),
                                               .close = sink_close,
                                               .point = sink_point,
                                               .finish = sink_finish,
-                                              .why = sink_why };
+                                              .explain = sink_why };
 static const struct kap_node_type sink_type = { .name = "sink",
                                                 .kind = "sink",
                                                 .wants = KAP_EDGE_ANY,
@@ -191,7 +191,7 @@ TEST(test_routing)
     OK(start(e, "both", both, 2, (struct sink_config){ 5 }, &err), &err);
     FAILS(start(e, "any", &any, 1, (struct sink_config){ 1 }, &err), &err, "task any is already executing");
     FAILS(start(e, "bad", &any, 1, (struct sink_config){ -1 }, &err), &err, "this sink does not open");
-    assert_false(kap_engine_executing(e, KAP_STR("bad")));
+    assert_false(kap_engine_is_executing(e, KAP_STR("bad")));
 
     put(e, "rp", "cpu,host=a v=1 1\ncpu,host=b v=1 2\nmem,host=a v=\"x\" 4\n");
     put(e, "other", "cpu,host=a v=1 100\n");
@@ -275,7 +275,7 @@ static size_t watched(struct kap_engine *e, const char *task, const char *node, 
     const struct kap_watched_query which = { kap_str(node), has_tag, &tag };
     struct kap_error err;
     size_t n;
-    OK(kap_engine_watched(e, kap_str(task), &which, &n, &err), &err);
+    OK(kap_engine_count_watched(e, kap_str(task), &which, &n, &err), &err);
     return n;
 }
 
@@ -302,7 +302,7 @@ TEST(test_the_series_that_a_task_watches)
     assert_int_equal(watched(e, "field", "", (struct tag){ "v", "x" }), 12000); /* that it asks for */
     const struct kap_watched_query which = { KAP_STR(""), has_tag, NULL };
     size_t n;
-    FAILS(kap_engine_watched(e, KAP_STR("none"), &which, &n, &err), &err, "task none is not executing");
+    FAILS(kap_engine_count_watched(e, KAP_STR("none"), &which, &n, &err), &err, "task none is not executing");
     kap_engine_free(e);
 }
 
@@ -321,7 +321,7 @@ TEST(test_errors_and_counters)
     put(e, "rp", "m v=1 1\nm,a=b v=1 1\nm2 v=1\n"); /* the good line before counts, too */
     put(e, "other", "m v=1\nm3 v=1\nm4 v=1\n");
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_engine_ingress(e, each_ingress, &text);
+    kap_engine_each_ingress(e, each_ingress, &text);
     STR_EQ(kap_buf_str(&text), "db.other.=2 db.other.m=1 db.rp.m=3 db.rp.m2=1 ");
     struct kap_engine_stats st;
     kap_engine_stats(e, &st);
@@ -340,7 +340,7 @@ TEST(measurements_that_come_in_turn_are_counted)
         kap_buf_addf(&want, "db.rp.m%02d=3 ", i);
     kap_buf_adds(&want, "db.rp.z=120 ");
     put(e, "rp", lines.p);
-    kap_engine_ingress(e, each_ingress, &text);
+    kap_engine_each_ingress(e, each_ingress, &text);
     assert_string_equal(text.p, want.p);
     kap_engine_free(e);
 }
@@ -356,7 +356,7 @@ TEST(test_rewrite)
                            .now_ns = INT64_C(5000000001),
                            .body = KAP_STR(
                                "m,b=1,a=x\\ y v=7u 1\nbad\nm v=0.1,s=\"a \\\" b\",t=T\nm v=18446744073709551615u 2") };
-    kap_engine_rewrite(e, &w, &text);
+    kap_engine_format_lines(e, &w, &text);
     static const char lines[] = "m,a=x\\ y,b=1 v=7i 1000000000\nm v=0.1,s=\"a \\\" b\",t=true 5000000000\n"
                                 "m v=9223372036854775807i 2000000000\n";
     STR_EQ(kap_buf_str(&text), lines);
@@ -370,13 +370,13 @@ TEST(test_rewrite)
     kap_packed_write(kap_input_points(input), &bytes);
     packed.body = kap_buf_str(&bytes);
     kap_buf_reset(&text);
-    kap_engine_rewrite(e, &packed, &text);
+    kap_engine_format_lines(e, &packed, &text);
     kap_input_free(input);
     STR_EQ(kap_buf_str(&text), lines);
     kap_buf_reset(&text);
     w.precision = KAP_STR("auto");
     w.body = KAP_STR("m v=1 1700000000\nm v=2 1700000000000\n");
-    kap_engine_rewrite(e, &w, &text);
+    kap_engine_format_lines(e, &w, &text);
     STR_EQ(kap_buf_str(&text), "m v=1 1700000000000000000\nm v=2 1700000000000000000\n");
     kap_engine_free(e);
 }
@@ -401,7 +401,7 @@ TEST(test_a_failing_task)
     assert_int_equal(seen[1], 2);
     assert_int_equal(seen[2], 3);
     assert_int_equal(failures, 1);
-    assert_false(kap_engine_executing(e, KAP_STR("fails")));
+    assert_false(kap_engine_is_executing(e, KAP_STR("fails")));
     KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("fails"));
     assert_string_equal(error, "sink2: time 2 has come");
     OK(start(e, "fails", &any, 1, (struct sink_config){ .number = 1 }, &err), &err);
@@ -425,8 +425,8 @@ TEST(test_a_task_that_holds_too_much_refuses_new_groups)
     put(e, "rp", lines.p);
     put(e, "rp", "few v=1 1\n");
     kap_engine_drain(e);
-    assert_true(kap_engine_executing(e, KAP_STR("many")));
-    assert_true(kap_engine_executing(e, KAP_STR("few")));
+    assert_true(kap_engine_is_executing(e, KAP_STR("many")));
+    assert_true(kap_engine_is_executing(e, KAP_STR("few")));
     assert_in_range(seen[1], 1, 500);
     assert_int_equal(seen[2], 1);
     kap_engine_free(e);
@@ -479,7 +479,7 @@ TEST(test_loop_and_tap)
                                  .tags = kap_tags_empty,
                                  .nfields = 1,
                                  .fields = &f };
-    OK(kap_engine_loop(e, &p, &err), &err);
+    OK(kap_engine_loop_back(e, &p, &err), &err);
     kap_engine_drain(e);
     assert_int_equal(time_sum[1], 5);
     kap_engine_free(e);

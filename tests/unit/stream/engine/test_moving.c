@@ -87,8 +87,8 @@ static struct kap_engine *make(void)
     static const struct kap_services services = { .clock = &kap_clock_system };
     struct kap_engine *e;
     struct kap_error err;
-    OK(kap_engine_new(&(struct kap_engine_options){ .workers = 2, .limits.held_bytes = 400, .services = &services }, &e,
-                      &err),
+    OK(kap_engine_new(&(struct kap_engine_options){ .workers = 2, .limits.buffered_bytes = 400, .services = &services },
+                      &e, &err),
        &err);
     return e;
 }
@@ -101,7 +101,7 @@ static void ignore_tick(void *ctx)
 static struct kap_engine *make_member(void)
 {
     struct kap_engine *e = make();
-    kap_engine_begin_order(e, ignore_tick, NULL);
+    kap_engine_begin_ordered_input(e, ignore_tick, NULL);
     return e;
 }
 
@@ -115,7 +115,7 @@ static void start(struct kap_engine *e, const char *id, struct kap_str state, st
                                            .ndbrps = 1,
                                            .run = KAP_STR("a run"),
                                            .snapshot = state,
-                                           .held = held };
+                                           .buffered = held };
     OK(kap_engine_start(e, &opts, &err), &err);
     kap_graph_unref(g);
 }
@@ -145,7 +145,7 @@ static void apply(struct kap_engine *e, int64_t position_ns, const char *rp, con
 
 static bool is_complete(struct kap_input_buffer *hold, int64_t after_ns)
 {
-    return kap_input_buffer_complete(&(struct kap_buffered_input){ .hold = hold, .after_ns = after_ns });
+    return kap_input_buffer_is_complete(&(struct kap_buffered_input){ .buffer = hold, .after_ns = after_ns });
 }
 
 /* Of the entries that were held a task gets those after the position of the state that it starts with. */
@@ -161,13 +161,13 @@ TEST(test_a_task_goes_on_elsewhere)
     apply(to, 10, "rp", "cpu,host=a v=1 1\n");
     apply(from, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
     apply(to, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
-    FAILS(kap_engine_take(from, KAP_STR("u"), &state, &at, NULL, &err), &err, "task u is not executing");
-    OK(kap_engine_take(from, KAP_STR("t"), &state, &at, NULL, &err), &err);
+    FAILS(kap_engine_export_state(from, KAP_STR("u"), &state, &at, NULL, &err), &err, "task u is not executing");
+    OK(kap_engine_export_state(from, KAP_STR("t"), &state, &at, NULL, &err), &err);
     assert_int_equal(at.position_ns, 20);
     apply(to, 21, "rp", "cpu,host=a v=1,s=\"a b\\\"c\" 4\nmem v=1 5\nmem v=1 5\n");
     apply(to, 30, "other", "cpu,host=a v=1 6\n");
     assert_true(is_complete(hold, at.position_ns));
-    start(to, "t", kap_buf_str(&state), (struct kap_buffered_input){ .hold = hold, .after_ns = at.position_ns });
+    start(to, "t", kap_buf_str(&state), (struct kap_buffered_input){ .buffer = hold, .after_ns = at.position_ns });
     kap_input_buffer_free(hold);
 
     apply(to, 40, "rp", "cpu,host=a v=1 7\n");
@@ -219,7 +219,7 @@ TEST(memory_holds_only_the_selected_measurements)
     for (int i = 0; i < 100; i++)
         put(e, "rp", "mem v=1 2\n");
     assert_true(is_complete(hold, 0));
-    start(e, "t", KAP_STR(""), (struct kap_buffered_input){ .hold = hold });
+    start(e, "t", KAP_STR(""), (struct kap_buffered_input){ .buffer = hold });
     kap_input_buffer_free(hold);
     assert_int_equal(bag_of(e, "t").seen[1], 1);
     kap_engine_free(e);
@@ -264,7 +264,7 @@ TEST_WITH(tasks_that_start_while_points_arrive_get_each_point_once_from_the_log,
         if (i % STEP == 0)
             start(e, id, KAP_STR(""),
                   (struct kap_buffered_input){
-                      .hold = hold, .recovery = i / STEP % 2 ? recovery : NULL, .position_ns = 1 });
+                      .buffer = hold, .recovery = i / STEP % 2 ? recovery : NULL, .position_ns = 1 });
         put_wide_point(e, i);
     }
     kap_input_buffer_free(hold);
@@ -336,13 +336,13 @@ TEST(test_input_waits_while_a_task_is_replaced)
     int n = 0;
     while (n < 100)
         assert_true(is_accepted(e, n++));
-    OK(kap_engine_stop_saving(e, KAP_STR("t"), &state, NULL, &err), &err);
+    OK(kap_engine_stop_and_save(e, KAP_STR("t"), &state, NULL, &err), &err);
     while (n < 200 && is_accepted(e, n))
         n++;
     assert_in_range(n, 101, 199);
     assert_true(is_complete(hold, 0));
-    start(e, "t", kap_buf_str(&state), (struct kap_buffered_input){ .hold = hold });
-    kap_input_buffer_release_brake(hold);
+    start(e, "t", kap_buf_str(&state), (struct kap_buffered_input){ .buffer = hold });
+    kap_input_buffer_unblock_writers(hold);
     kap_input_buffer_free(hold);
     assert_true(kap_engine_await_task(e, KAP_STR("t"), INT64_MAX));
     assert_true(is_accepted(e, n++));

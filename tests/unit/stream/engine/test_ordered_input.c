@@ -111,7 +111,7 @@ static struct member *member_new(unsigned workers, int64_t wrong_ns)
     const struct kap_engine_options options = { .workers = workers, .clock = &m->clock, .services = &m->services };
     OK(kap_engine_new(&options, &m->engine, &err), &err);
     m->services.clock = kap_engine_clock(m->engine);
-    kap_engine_begin_order(m->engine, ask, m);
+    kap_engine_begin_ordered_input(m->engine, ask, m);
     apply(m, 0, NULL);
     return m;
 }
@@ -273,7 +273,7 @@ TEST(the_end_of_the_order_returns_to_the_local_clock)
     pass_until(m, 700);
     assert_int_equal(kap_clock_wall(clock), START_NS + 700 * KAP_MS);
     expect(m, "");
-    kap_engine_end_order(m->engine);
+    kap_engine_end_ordered_input(m->engine);
     assert_int_equal(kap_clock_wall(clock), START_NS + 1200 * KAP_MS);
     assert_int_equal(kap_engine_position(m->engine), START_NS + 1200 * KAP_MS);
     expect(m, "1200: stats emitted=0i 1000\n");
@@ -362,13 +362,13 @@ static void check_transfer(struct kap_random *r)
         struct kap_input_buffer *hold = kap_engine_buffer_input(second->engine, &db_rp, 1);
         apply_to_both(first, second, entries, taken);
         pass_until(first, taken[-1].ms + (int64_t)kap_random_below(r, 1500)); /* Its timers may be overdue. */
-        OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
+        OK(kap_engine_export_state(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
         kap_buf_reset(&first->out);
         apply_to_both(first, second, taken, started);
         start(second, scripts[s],
               (struct kap_task_options){ .snapshot = kap_buf_str(&state),
                                          .replica_ns = at.clock_ns,
-                                         .held = { .hold = hold, .after_ns = at.position_ns } });
+                                         .buffered = { .buffer = hold, .after_ns = at.position_ns } });
         kap_input_buffer_free(hold);
         apply_to_both(first, second, started, entries + ENTRIES);
         apply(first, last_ms, NULL);
@@ -393,7 +393,7 @@ TEST(a_task_that_begins_alone_gets_the_missed_entries_that_were_held)
     apply(m, 200, "m own=1");
     const int64_t held_ns = kap_engine_position(m->engine);
     apply(m, 100, "m missed=1");
-    start(m, FROM "|gather()", (struct kap_task_options){ .held = { .hold = hold, .after_ns = held_ns } });
+    start(m, FROM "|gather()", (struct kap_task_options){ .buffered = { .buffer = hold, .after_ns = held_ns } });
     expect(m, "100: m missed=1 100\n");
     kap_input_buffer_free(hold);
     member_free(m);
@@ -407,13 +407,14 @@ TEST(a_task_that_has_waited_long_reports_each_interval)
     struct member *first = member_with(STATS, 1, 0), *second = member_new(1, 0);
     attach_log(second);
     struct kap_input_buffer *hold = kap_engine_buffer_input(second->engine, &db_rp, 1);
-    OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
+    OK(kap_engine_export_state(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
     for (int s = 1; s <= 60; s++) {
         apply(first, s * 1000, s % 25 == 1 ? "m v=1" : NULL);
         apply(second, s * 1000, s % 25 == 1 ? "m v=1" : NULL);
     }
     start(second, STATS,
-          (struct kap_task_options){ .snapshot = kap_buf_str(&state), .replica_ns = at.clock_ns, .held.hold = hold });
+          (struct kap_task_options){
+              .snapshot = kap_buf_str(&state), .replica_ns = at.clock_ns, .buffered.buffer = hold });
     kap_input_buffer_free(hold);
     expect_as(second, first);
     member_free(first);
@@ -430,16 +431,16 @@ TEST(a_position_that_is_ahead_of_the_time_fires_no_timer_in_a_replay)
     struct member *m = member_with(STATS, 1, 0);
     attach_log(m);
     apply(m, 100, "m v=1");
-    OK(kap_engine_stop_saving(m->engine, KAP_STR("t"), &state, &held.position_ns, &err), &err);
+    OK(kap_engine_stop_and_save(m->engine, KAP_STR("t"), &state, &held.position_ns, &err), &err);
     OK(kap_engine_parse(m->engine,
                         &(struct kap_write){ db_rp.db, db_rp.rp, .body = KAP_STR("m v=2"), .is_ordered = true }, &in,
                         &n, &err),
        &err);
     kap_engine_apply(m->engine, in, &(struct kap_entry_time){ held.complete_after_ns, START_NS + 100 * KAP_MS });
-    held.hold = kap_engine_buffer_input(m->engine, &db_rp, 1);
+    held.buffer = kap_engine_buffer_input(m->engine, &db_rp, 1);
     held.recovery = kap_input_log_plan_restart(m->log, KAP_MINUTE, false);
-    start(m, STATS, (struct kap_task_options){ .snapshot = kap_buf_str(&state), .held = held });
-    kap_input_buffer_free(held.hold);
+    start(m, STATS, (struct kap_task_options){ .snapshot = kap_buf_str(&state), .buffered = held });
+    kap_input_buffer_free(held.buffer);
     kap_recovery_unref(held.recovery);
     expect(m, "");
     apply(m, 1000, NULL);
@@ -464,22 +465,23 @@ static bool moves_unchanged(struct kap_random *r, const char *script, enum lack 
     struct member *first = member_with(script, 1, 0), *second = member_new(2, -7 * KAP_S);
     attach_log(second);
     apply_to_both(first, second, entries, saved);
-    OK(kap_engine_take(first->engine, KAP_STR("t"), &state, NULL, &position_ns, &err), &err);
+    OK(kap_engine_export_state(first->engine, KAP_STR("t"), &state, NULL, &position_ns, &err), &err);
     kap_buf_reset(&first->out);
     apply_to_both(first, second, saved, held);
     struct kap_input_buffer *hold = kap_engine_buffer_input(second->engine, &db_rp, 1);
-    struct kap_recovery *recovery = kap_input_log_plan_takeover(second->log, 0, kap_input_buffer_position(hold));
+    struct kap_recovery *recovery = kap_input_log_plan_failover(second->log, 0, kap_input_buffer_position(hold));
     struct kap_point_set *read = lack == WAS_FILLED ? kap_point_set_new() : NULL;
     if (lack == READS_STATISTICS)
         kap_engine_expect_statistics(second->engine, db_rp.db, db_rp.rp);
     apply_to_both(first, second, held, started);
     start(second, script,
-          (struct kap_task_options){ .snapshot = kap_buf_str(&state),
-                                     .held = { .hold = hold,
-                                               .read = read,
-                                               .recovery = recovery,
-                                               .position_ns = position_ns,
-                                               .complete_after_ns = START_NS + (lack == HAS_GAP ? KAP_MINUTE : 0) } });
+          (struct kap_task_options){
+              .snapshot = kap_buf_str(&state),
+              .buffered = { .buffer = hold,
+                            .backfilled = read,
+                            .recovery = recovery,
+                            .position_ns = position_ns,
+                            .complete_after_ns = START_NS + (lack == HAS_GAP ? KAP_MINUTE : 0) } });
     kap_point_set_unref(read);
     kap_input_buffer_free(hold);
     kap_recovery_unref(recovery);

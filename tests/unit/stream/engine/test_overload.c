@@ -51,9 +51,9 @@ static void open_server(struct server *s, struct kap_engine_limits limits, bool 
     const struct kap_engine_options options = { 2, &clock, &s->services, limits };
     assert_int_equal(kap_engine_new(&options, &s->engine, NULL), KAP_OK);
     s->services.clock = kap_engine_clock(s->engine);
-    kap_engine_order_control_entries(s->engine, count_proposal);
+    kap_engine_set_control_proposer(s->engine, count_proposal);
     if (is_member)
-        kap_engine_begin_order(s->engine, ignore_tick, s);
+        kap_engine_begin_ordered_input(s->engine, ignore_tick, s);
 }
 
 static void start_task(struct server *s, const char *id, const char *text, struct kap_str snapshot)
@@ -216,7 +216,7 @@ TEST(a_deadman_leaves_out_an_interval_with_refused_writes)
     pass_minutes(&s, 1);
     assert_int_equal(s.events, 1); /* b is dead */
     write_lines(&s, "m,host=a v=1\nm,host=b v=1\nm,host=b v=1");
-    assert_int_equal(kap_engine_stop_saving(s.engine, KAP_STR("t"), &state, NULL, NULL), KAP_OK);
+    assert_int_equal(kap_engine_stop_and_save(s.engine, KAP_STR("t"), &state, NULL, NULL), KAP_OK);
     start_task(&next, "t", script, kap_buf_str(&state)); /* This member has not had the notice. */
     pass_minutes(&next, 1);
     assert_int_equal(next.events, 1); /* b is back, and a is excused */

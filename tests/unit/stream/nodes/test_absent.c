@@ -15,7 +15,7 @@ static void answer(struct kap_runner *rig, const char *node, int64_t stop_s, con
     if (lines)
         assert_int_equal(kap_runner_write_batch(rig, "query1", "m", stop_s * KAP_S, "h", lines, &err), KAP_OK);
     const size_t before = out.n;
-    kap_runner_answered(rig, "query1", stop_s * KAP_S);
+    kap_runner_end_response(rig, "query1", stop_s * KAP_S);
     assert_string_equal(out.n ? out.p + before : "", added);
 }
 

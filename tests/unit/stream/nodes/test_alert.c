@@ -31,9 +31,9 @@ static void collect(void *ctx, struct kap_event *ev)
     struct kap_decision m = { 0 };
     if (!w->slow)
         kap_topics_apply(w->topics, ev, 0, &m);
-    const bool is_held = m.is_held;
+    const bool is_held = m.is_muted;
     kap_decision_done(&m);
-    if (ev->quiet)
+    if (ev->is_quiet)
         return;
     kap_buf_addf(&w->events, "%s %s %lld %lld%s\n", kap_level_name(ev->level), kap_level_name(ev->previous),
                  (long long)(ev->time_ns / KAP_S), (long long)(ev->duration_ns / KAP_S), is_held ? " held" : "");
@@ -46,7 +46,7 @@ static bool restore(void *ctx, const struct kap_alert_lookup *who, struct kap_ev
     struct kap_topics *topics = ((struct world *)ctx)->topics;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     bool continues;
-    const bool is_known = kap_topics_restore(topics, who, ret, &continues);
+    const bool is_known = kap_topics_restore_group(topics, who, ret, &continues);
     if (continues) {
         kap_command_continue(who, &command);
         kap_topics_execute(topics, kap_buf_str(&command));
@@ -286,10 +286,10 @@ TEST(events_after_flapping_report_changes)
     struct kap_runner *rig = task(
         &w, "stream|from()|alert().id('x').topic('x').crit(lambda: \"v\" > 1.0).history(5).flapping(0.25, 0.5)");
     feed(rig, "m", 1, "0 2 0");
-    assert_true(w.last->tells_changes);
+    assert_true(w.last->reports_all_changes);
     feed(rig, "m", 4, "2 0 2 2 2 2 2"); /* flapping begins before the last point */
     expect(&w, "CRITICAL OK 2 0\nOK CRITICAL 3 1\nCRITICAL OK 10 8\n");
-    assert_true(w.last->tells_changes);
+    assert_true(w.last->reports_all_changes);
     kap_runner_free(rig);
     world_close(&w);
 }
@@ -423,7 +423,7 @@ TEST(defaults)
     assert_true(kap_str_is(w.last->node, "alert2"));
     assert_true(w.last->recoverable);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    assert_string_equal(kap_event_details(w.last, arena).p,
+    assert_string_equal(kap_event_get_details(w.last, arena).p,
                         "{&#34;Name&#34;:&#34;cpu&#34;,&#34;TaskName&#34;:&#34;t&#34;,&#34;Group&#"
                         "34;:&#34;h=a&#34;,&#34;Tags&#34;:{&#34;h"
                         "&#34;:&#34;a&#34;},&#34;ServerInfo&#34;:{&#34;Hostname&#34;:&#34;localhost&"
@@ -856,12 +856,12 @@ TEST(failing_templates_omit_their_text)
     expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");
     assert_true(kap_str_is(w.last->message, "x is OK"));
     struct kap_error err;
-    assert_false(kap_runner_failed(rig, &err));
+    assert_false(kap_runner_has_failed(rig, &err));
     kap_runner_free(rig);
     rig = task(&w, "stream|from()|alert().id('{{ .Nope }}').topic('x').crit(lambda: \"v\" > 10.0)");
     feed(rig, "m", 1, "11");
     expect(&w, "");
-    assert_false(kap_runner_failed(rig, &err));
+    assert_false(kap_runner_has_failed(rig, &err));
     kap_runner_free(rig);
     world_close(&w);
 }

@@ -46,7 +46,7 @@ static struct kap_runner *rig_of(struct kap_graph *g, struct kap_buf *out)
     services = kap_services_none;
     services.scale_get = get;
     services.scale_set = set;
-    services.leads = is_first;
+    services.is_responsible = is_first;
     kap_log_set_level(KAP_LOG_OFF);
     if (kap_runner_new(g, &(struct kap_runner_options){ .services = &services }, &rig, &err) != KAP_OK)
         fail_msg("%s", err.msg);

@@ -92,13 +92,13 @@ TEST(needs_add_up_along_a_path)
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         const struct kap_graph_lookback reach = reach_of(cases[i].nodes);
-        if (reach.ns != cases[i].s * KAP_S || reach.unlimited)
+        if (reach.ns != cases[i].s * KAP_S || reach.unlimited_node)
             fail_msg("%s: %lld s", cases[i].nodes, (long long)(reach.ns / KAP_S));
     }
     assert_true(reach_of("a|movingAverage('v', 3)").counts_points);
     assert_false(reach_of("a|window().period(1m)|mean('v')").counts_points);
-    assert_non_null(reach_of("a|cumulativeSum('v')").unlimited);
-    assert_null(reach_of("a|window().period(1m)|cumulativeSum('v')").unlimited);
+    assert_non_null(reach_of("a|cumulativeSum('v')").unlimited_node);
+    assert_null(reach_of("a|window().period(1m)|cumulativeSum('v')").unlimited_node);
 }
 
 TEST(points_are_equal_by_series_and_time)

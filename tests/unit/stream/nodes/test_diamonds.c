@@ -94,14 +94,14 @@ TEST(what_becomes_too_much_ends_the_task)
     struct kap_error err = { 0 };
     assert_non_null(n);
     for (int i = 0; i < KAP_AMPLIFICATION_MAX; i++)
-        if (!kap_amplification_goes_on(n, &s, 5))
+        if (!kap_amplification_check(n, &s, 5))
             fail_msg("it ended after %d", i);
     script_write(rig, "m v=1 1\n"); /* another message: counted anew */
-    for (int i = 0; i < KAP_AMPLIFICATION_MAX + KAP_SURGE_STEP; i++)
-        if (!kap_amplification_goes_on(n, &s, 5))
+    for (int i = 0; i < KAP_AMPLIFICATION_MAX + KAP_AMPLIFICATION_STEP; i++)
+        if (!kap_amplification_check(n, &s, 5))
             fail_msg("it ended after %d", i);
-    assert_false(kap_amplification_goes_on(n, &s, 5));
-    assert_true(kap_runner_failed(rig, &err));
+    assert_false(kap_amplification_check(n, &s, 5));
+    assert_true(kap_runner_has_failed(rig, &err));
     assert_non_null(strstr(err.msg, "merged with themselves"));
     kap_runner_free(rig);
 }
@@ -125,7 +125,7 @@ TEST(many_points_of_one_time_are_no_loop)
     write_hosts(rig, "a", KAP_AMPLIFICATION_MAX + 10);
     write_hosts(rig, "b", 1);
     kap_runner_finish(rig);
-    if (kap_runner_failed(rig, &err))
+    if (kap_runner_has_failed(rig, &err))
         fail_msg("%s", err.msg);
     kap_runner_free(rig);
 }
@@ -141,7 +141,7 @@ TEST(many_points_of_one_batch_are_no_loop)
         kap_buf_adds(&lines, "m v=1 1\n");
     assert_int_equal(kap_runner_write_batch(rig, "query1", "m", 10, "", lines.p, &err), KAP_OK);
     kap_runner_finish(rig);
-    if (kap_runner_failed(rig, &err))
+    if (kap_runner_has_failed(rig, &err))
         fail_msg("%s", err.msg);
     kap_runner_free(rig);
 }

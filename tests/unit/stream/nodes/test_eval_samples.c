@@ -47,8 +47,8 @@ static void judge(struct node *n, int64_t at_s, double a, int64_t b, enum kap_le
     const struct kap_point p = {
         .time_ns = at_s * KAP_S, .tags = kap_tags_empty, .group = &n->group, .nfields = 2, .fields = fields
     };
-    if (kap_eval_samples_wants(&n->judged, &p))
-        kap_eval_samples_note(&n->judged, &p, KAP_STR("x"), level, NULL);
+    if (kap_eval_samples_is_due(&n->judged, &p))
+        kap_eval_samples_add_point(&n->judged, &p, KAP_STR("x"), level, NULL);
 }
 
 /* A member of the response, as JSON. */
@@ -148,7 +148,7 @@ TEST(stores_output_of_nodes_above)
                                        passed = { &entered, &from, &came, NULL, NULL },
                                        full = { &passed, &window, NULL, &batch, NULL },
                                        last = { &full, &mean, &p, NULL, NULL };
-        kap_eval_samples_note(&n.judged, &p, KAP_STR("x"), KAP_LEVEL_OK, &last);
+        kap_eval_samples_add_point(&n.judged, &p, KAP_STR("x"), KAP_LEVEL_OK, &last);
     }
     const struct kap_explanation q = { .event = KAP_STR("x"), .at_ns = 2 * KAP_MINUTE };
     struct kap_explanation_values values = { 0 };
@@ -191,14 +191,14 @@ TEST(only_series_with_an_alert_grow_beyond_the_memory_limit)
         open_node(all[i], NULL, "\"a\" > 95.0");
         judge(all[i], 0, 1, 1, KAP_LEVEL_OK);
     }
-    kap_eval_samples_resize(large.judged.rest->first, KAP_EVAL_SAMPLES_BYTES / sizeof(struct kap_eval_sample), 1);
+    kap_eval_samples_resize(large.judged.store->first, KAP_EVAL_SAMPLES_BYTES / sizeof(struct kap_eval_sample), 1);
     for (int64_t minute = 1; minute < 40; minute++) {
         judge(&quiet, 60 * minute, 1, 1, KAP_LEVEL_OK);
         judge(&alerting, 60 * minute, 99, 1, KAP_LEVEL_CRITICAL);
     }
-    assert_int_equal(quiet.judged.rest->first->n, 8);
-    assert_int_equal(kap_eval_sample(quiet.judged.rest->first, 7)->time_ns, 39 * KAP_MINUTE);
-    assert_int_equal(alerting.judged.rest->first->n, 40);
+    assert_int_equal(quiet.judged.store->first->n, 8);
+    assert_int_equal(kap_eval_sample(quiet.judged.store->first, 7)->time_ns, 39 * KAP_MINUTE);
+    assert_int_equal(alerting.judged.store->first->n, 40);
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         close_node(all[i]);
 }

@@ -74,7 +74,7 @@ static void assert_restarted(const char *script, struct kap_str saved, const cha
     assert_string_equal(out.p, expected);
 }
 
-/* Saved with the numbers of columns beside enum kap_stay, and times that are not rounded, after
+/* Saved with the numbers of columns beside enum kap_group_status, and times that are not rounded, after
  *     a,g=1 v=1,s="t" 900   b,g=1 w=2,n=3i 1000   a,g=2 v=1 900   b,g=2 z=2 1000   a,g=1 v=3 3300 */
 static const char numbers_beside_stays[] =
     "4b53334e010000000500000066726f6d3132881ab689f170b3000000004e020000000500000066726f6d325a9f8f6c32003b00000000004e"
@@ -111,7 +111,7 @@ TEST(an_earlier_snapshot_has_the_columns_too)
                      "point a g=2 {g=2} {x.v=5,y.z=7} 9000\n");
 }
 
-/* Members of earlier releases take the state over in an upgrade: they expect rounded times, and enum kap_stay alone. */
+/* Members of earlier releases take the state over in an upgrade: they expect rounded times, and enum kap_group_status alone. */
 TEST(the_state_of_a_group_suits_earlier_releases)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -130,7 +130,7 @@ TEST(the_state_of_a_group_suits_earlier_releases)
     for (int i = 0; i < 2; i++) {
         assert_in_range(kap_snap_get_i64(&r), 1,
                         1000); /* all of these are 1000 for them: more than 0, not more than 1000 */
-        assert_int_equal(kap_snap_get_byte(&r), KAP_STAY_HERE);
+        assert_int_equal(kap_snap_get_byte(&r), KAP_GROUP_ACTIVE);
     }
     assert_int_equal(kap_snap_get_u64(&r), 0);
     assert_int_equal(kap_snap_end(&r, &err), KAP_OK);

@@ -49,7 +49,7 @@ static void move_state(struct trial *t)
 static void send_point(struct trial *t, int at, int off, const char *point)
 {
     KAP_AUTO_FREE char *line = kap_asprintf("%s %d" S "\n", point, START + at + off);
-    kap_runner_come_to(t->rig, (START + at) * KAP_S);
+    kap_runner_advance_if_later(t->rig, (START + at) * KAP_S);
     script_write(t->rig, line);
 }
 

@@ -47,9 +47,9 @@ static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines
 {
     kap_buf_addf(&notes, "%.*s.%.*s %.*s:\n%.*s", KAP_STR_ARG(w->db), KAP_STR_ARG(w->rp), KAP_STR_ARG(w->precision),
                  KAP_STR_ARG(w->lines));
-    kap_completion_unref(written.receipt);
+    kap_completion_unref(written.completion);
     written = *w;
-    kap_completion_ref(w->receipt);
+    kap_completion_ref(w->completion);
     return http_status == 204 ? KAP_OK : kap_fail(err, KAP_EIO, "no");
 }
 
@@ -196,13 +196,13 @@ TEST(influxdb_points_are_of_one_replica_from_a_recovery_until_the_state_is_saved
     struct kap_runner *rig = must_open("stream|from()|influxDBOut().database('d').buffer(1)", NULL, NULL);
     kap_instance_set_recovery(kap_runner_instance(rig), KAP_RECOVERY_MOVED, false);
     script_write(rig, "m v=1 1\n");
-    assert_true(written.single && written.last_ns == 1);
+    assert_true(written.is_only_writer && written.last_ns == 1);
     kap_instance_set_recovery(kap_runner_instance(rig), KAP_RECOVERY_NONE, false);
     script_write(rig, "m v=2 2\n");
-    assert_true(written.single && written.last_ns == 2);
+    assert_true(written.is_only_writer && written.last_ns == 2);
     kap_runner_save(rig, &saved);
     script_write(rig, "m v=3 3\n");
-    assert_true(!written.single && written.last_ns == 3);
+    assert_true(!written.is_only_writer && written.last_ns == 3);
     kap_runner_free(rig);
 }
 
@@ -215,13 +215,13 @@ TEST(influxdb_points_count_when_they_arrive)
     assert_int_equal(written.first_ns, 3);
     assert_int_equal(written.last_ns, 5);
     assert_int_equal(count_of(rig, "points_written"), 0);
-    written.receipt->told(written.receipt, 2, 1); /* one was refused */
+    written.completion->on_result(written.completion, 2, 1); /* one was refused */
     script_write(rig, "m v=4 6\nm v=5 7\nm v=6 8\n");
     assert_int_equal(count_of(rig, "points_written"), 2);
     assert_int_equal(count_of(rig, "write_errors"), 1);
     kap_runner_free(rig);
-    written.receipt->told(written.receipt, 1, 0); /* the task has gone */
-    kap_completion_unref(written.receipt);
+    written.completion->on_result(written.completion, 1, 0); /* the task has gone */
+    kap_completion_unref(written.completion);
     written = (struct kap_influxdb_lines){ 0 };
 }
 

@@ -182,7 +182,7 @@ TEST(a_forecast_is_progress_and_fails_its_task_if_it_is_too_much_work)
         const uint64_t before = kap_activity.progress;
         script_write(rig, lines.p);
         assert_true(kap_activity.progress - before > 100);
-        assert_int_equal(kap_runner_failed(rig, &err), i == 1);
+        assert_int_equal(kap_runner_has_failed(rig, &err), i == 1);
         assert_int_equal(strstr(err.msg, "too much work") != NULL, i == 1);
         kap_runner_free(rig);
     }

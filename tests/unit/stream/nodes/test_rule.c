@@ -22,9 +22,9 @@ static void answer_tick(struct kap_runner *rig, char response, int64_t time_ns)
     for (int left = response == '!' ? 2 : isdigit(response) != 0; left > 0; left--)
         OK(kap_runner_write_batch(rig, "queryProm1", "up", time_ns, "job", line, &err), &err);
     if (response == '?')
-        kap_runner_instance(rig)->doubt_until_ns = time_ns + KAP_MINUTE;
+        kap_runner_instance(rig)->incomplete_until_ns = time_ns + KAP_MINUTE;
     if (response != ' ')
-        kap_runner_answered(rig, "queryProm1", time_ns);
+        kap_runner_end_response(rig, "queryProm1", time_ns);
 }
 
 /* One tick a minute. Events: 'F' fires or has new annotations, 'E' ends. In a second run the expression is edited before each tick. */
@@ -86,9 +86,9 @@ TEST(only_a_change_of_state_asks_for_a_checkpoint)
     static const char responses[] = ".12345..", expected[] = "-C-C--C-";
     struct kap_runner *rig = open_rule(0, ".for(2m)");
     for (int i = 0; responses[i]; i++) {
-        kap_runner_instance(rig)->wants_checkpoint = false;
+        kap_runner_instance(rig)->needs_checkpoint = false;
         answer_tick(rig, responses[i], (i + 1) * KAP_MINUTE);
-        assert_int_equal(kap_runner_instance(rig)->wants_checkpoint, expected[i] == 'C');
+        assert_int_equal(kap_runner_instance(rig)->needs_checkpoint, expected[i] == 'C');
     }
     kap_runner_free(rig);
 }

@@ -202,7 +202,7 @@ TEST(an_edit_keeps_a_window_only_if_it_has_the_fields)
         script_write(before, "m a=1,b=2,c=3,d=4 1\nm a=2,b=1,c=3,d=4 2\n");
         kap_runner_save(before, &snapshot);
         assert_int_equal(kap_instance_load(kap_runner_instance(after), kap_buf_str(&snapshot), true, NULL), KAP_OK);
-        assert_int_equal(kap_instance_node(kap_runner_instance(after), "window2")->norder, edits[i].is_kept);
+        assert_int_equal(kap_instance_find_node(kap_runner_instance(after), "window2")->norder, edits[i].is_kept);
         kap_runner_free(before);
         kap_runner_free(after);
     }

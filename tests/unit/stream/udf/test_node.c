@@ -207,7 +207,7 @@ static int set_up(void **state)
                                                    .prog = KAP_STR("/does/not/exist"),
                                                    .timeout_ns = KAP_S };
     f->functions = kap_udf_functions_new(f->host, f->programs, ROLES + 1, NULL);
-    f->registry = (struct kap_registry){ .nodes = kap_node_types, .udf = kap_udf_function, .ctx = f->functions };
+    f->registry = (struct kap_registry){ .nodes = kap_node_types, .udf = kap_udf_find_type, .ctx = f->functions };
     *state = f;
     return 0;
 }
@@ -260,7 +260,7 @@ TEST(what_comes_of_a_point_comes_before_the_next_one)
     write_lines(rig, "cpu,host=b v=0 2\ncpu,host=a v=3 3\n");
     assert_string_equal(out.p, "point cpu host=b {host=b} {n=2i,v=0} 2\npoint cpu host=a {host=a} {n=3i,v=3} 3\n");
     kap_runner_finish(rig);
-    assert_false(kap_runner_failed(rig, NULL));
+    assert_false(kap_runner_has_failed(rig, NULL));
     kap_runner_free(rig);
 }
 
@@ -311,7 +311,7 @@ static void assert_fails(void **state, const char *script, const char *message)
     struct kap_runner *rig = rig_of(*state, script);
     struct kap_error err;
     write_lines(rig, "cpu v=1 1\n");
-    assert_true(kap_runner_failed(rig, &err));
+    assert_true(kap_runner_has_failed(rig, &err));
     assert_string_equal(err.msg, message);
     kap_runner_free(rig);
 }

@@ -90,9 +90,9 @@ TEST(of_fields_with_one_name_the_last_type_counts)
     struct kap_udf_message m;
     struct kap_error err;
     size_t n = 0;
-    OK(kap_udf_frame(kap_buf_str(&b), &n, &err), &err);
+    OK(kap_udf_find_frame(kap_buf_str(&b), &n, &err), &err);
     assert_int_equal(n, b.n);
-    assert_int_equal(kap_udf_kind_of(kap_buf_str(&b)), KAP_UDF_POINT);
+    assert_int_equal(kap_udf_peek_kind(kap_buf_str(&b)), KAP_UDF_POINT);
     OK(kap_udf_read(kap_buf_str(&b), arena, &m, &err), &err);
     assert_int_equal(m.point.nfields, 2);
     assert_string_equal(m.point.fields[0].key->s, "a");
@@ -104,16 +104,17 @@ TEST(frames_come_in_pieces_and_have_a_limit)
 {
     struct kap_error err;
     size_t n = 1;
-    OK(kap_udf_frame(KAP_STR(""), &n, &err), &err);
+    OK(kap_udf_find_frame(KAP_STR(""), &n, &err), &err);
     assert_int_equal(n, 0);
     n = 1;
-    OK(kap_udf_frame(KAP_STR("\x05"
-                             "abc"),
-                     &n, &err),
+    OK(kap_udf_find_frame(KAP_STR("\x05"
+                                  "abc"),
+                          &n, &err),
        &err);
     assert_int_equal(n, 0);
-    assert_int_equal(kap_udf_frame(KAP_STR("\xff\xff\xff\xff\x0f"), &n, &err), KAP_ELIMIT);
-    FAILS(kap_udf_frame(KAP_STR("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), &n, &err), &err, KAP_UDF_NO_PROTOCOL);
+    assert_int_equal(kap_udf_find_frame(KAP_STR("\xff\xff\xff\xff\x0f"), &n, &err), KAP_ELIMIT);
+    FAILS(kap_udf_find_frame(KAP_STR("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), &n, &err), &err,
+          KAP_UDF_NO_PROTOCOL);
 }
 
 int main(void)

@@ -369,7 +369,7 @@ static void put_batches(const char *name)
     struct kap_brpl_writer *w;
     struct kap_error err;
     OK(kap_brpl_create(path, &w, &err), &err);
-    OK(kap_brpl_query(w, &err), &err);
+    OK(kap_brpl_begin_query(w, &err), &err);
     for (int64_t i = 0; i < 9; i++) {
         const struct kap_field usage = { kap_sym_c("usage"), kap_value_f(i == 4 ? 90 : 50) };
         struct kap_block *b = kap_block_new(kap_sym_c("cpu"), kap_tags_empty, false);

@@ -151,11 +151,11 @@ static void write_batches(void)
     struct kap_brpl_writer *w;
     struct kap_error err;
     OK(kap_brpl_create(path, &w, &err), &err);
-    OK(kap_brpl_query(w, &err), &err);
+    OK(kap_brpl_begin_query(w, &err), &err);
     put(w, "m", "a", false);
     put(w, "m", NULL, false);
-    OK(kap_brpl_query(w, &err), &err);
-    OK(kap_brpl_query(w, &err), &err);
+    OK(kap_brpl_begin_query(w, &err), &err);
+    OK(kap_brpl_begin_query(w, &err), &err);
     put(w, "n", "b", true);
     OK(kap_brpl_finish(w, &err), &err);
 }
@@ -193,7 +193,7 @@ TEST_WITH(batches_come_back_as_they_were, make_path, drop_path)
     struct kap_error err;
     write_batches();
     OK(kap_brpl_open(path, &r, &err), &err);
-    assert_int_equal(kap_brpl_queries(r), 3);
+    assert_int_equal(kap_brpl_query_count(r), 3);
     OK(kap_brpl_next(r, 2, &b, &err), &err);
     assert_true(b->by_name && b->has_time);
     assert_int_equal(b->time_ns, 2000000000);
@@ -213,7 +213,7 @@ static void write_member(const char *text)
     struct kap_zip_writer *z;
     struct kap_error err;
     OK(kap_zip_create(path, &z, &err), &err);
-    OK(kap_zip_member(z, "0", &err), &err);
+    OK(kap_zip_begin_member(z, "0", &err), &err);
     OK(kap_zip_write(z, kap_str(text), &err), &err);
     OK(kap_zip_finish(z, &err), &err);
 }
@@ -255,7 +255,7 @@ TEST_WITH(an_archive_with_flipped_bits_is_refused, make_path, drop_path)
         struct kap_block *b;
         if (kap_brpl_open(path, &r, NULL) != KAP_OK)
             continue;
-        for (size_t q = 0; q < kap_brpl_queries(r); q++)
+        for (size_t q = 0; q < kap_brpl_query_count(r); q++)
             while (kap_brpl_next(r, q, &b, NULL) == KAP_OK && b)
                 kap_block_free(b);
         kap_brpl_close(r);

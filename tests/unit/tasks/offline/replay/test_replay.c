@@ -79,7 +79,7 @@ static int set_up(void **state)
     t.services = kap_services_none;
     t.services.clock = &kap_clock_system;
     t.services.http = keep_post;
-    t.definitions = kap_definitions_memory();
+    t.definitions = kap_definitions_memory_new();
     t.influxdb = kap_influxdb_new(NULL, 0);
     const struct kap_engine_options engine = { .workers = 1, .clock = &kap_clock_system, .services = &t.services };
     OK(kap_engine_new(&engine, &t.engine, &err), &err);
@@ -144,7 +144,7 @@ static void record_stream(const char *id)
     const struct kap_record_request rq = {
         .kind = KAP_RECORD_STREAM, .id = kap_str(id), .task = KAP_STR("t"), .stop_ns = INT64_C(300) * 1000000000
     };
-    OK(kap_record(t.replays, &rq, t.arena, &rec, &err), &err);
+    OK(kap_recording_start(t.replays, &rq, t.arena, &rec, &err), &err);
     kap_buf_adds(&lines, "m,h=a v=1 4000000000\n"); /* from a clock that is wrong: it is not the end */
     for (int i = 0; i < 302; i++)
         kap_buf_addf(&lines, "m,h=%c v=%d.5 %d\nother v=1 %d\n", 'a' + i % 3, i, i, i);
@@ -234,11 +234,11 @@ TEST_WITH(a_recording_that_runs_ends_with_the_server_and_with_its_deletion, set_
     struct kap_record_request rq = {
         .kind = KAP_RECORD_STREAM, .id = KAP_STR("x"), .task = KAP_STR("t"), .stop_ns = INT64_MAX
     };
-    OK(kap_record(t.replays, &rq, t.arena, &rec, &err), &err);
-    FAILS(kap_record(t.replays, &rq, t.arena, &rec, &err), &err, "recording already exists");
+    OK(kap_recording_start(t.replays, &rq, t.arena, &rec, &err), &err);
+    FAILS(kap_recording_start(t.replays, &rq, t.arena, &rec, &err), &err, "recording already exists");
     OK(kap_recording_delete(t.replays, KAP_STR("x"), &err), &err);
     rq.id = KAP_STR("y");
-    OK(kap_record(t.replays, &rq, t.arena, &rec, &err), &err);
+    OK(kap_recording_start(t.replays, &rq, t.arena, &rec, &err), &err);
     kap_replays_free(t.replays);
     open_service();
     rec = recorded("y");
@@ -253,7 +253,7 @@ TEST_WITH(a_deleted_job_does_not_touch_the_next_one_with_its_id, set_up, tear_do
     const struct kap_record_request endless = {
         .kind = KAP_RECORD_STREAM, .id = KAP_STR("x"), .task = KAP_STR("t"), .stop_ns = INT64_MAX
     };
-    OK(kap_record(t.replays, &endless, t.arena, &rec, &err), &err);
+    OK(kap_recording_start(t.replays, &endless, t.arena, &rec, &err), &err);
     OK(kap_recording_delete(t.replays, endless.id, &err), &err);
     record_stream("x");
     struct kap_replay_request rq = { .kind = KAP_REPLAY_RECORDING,
@@ -300,7 +300,7 @@ TEST_WITH(a_recording_ends_though_nothing_comes, set_up, tear_down)
     };
     struct kap_recording rec;
     struct kap_error err;
-    OK(kap_record(t.replays, &rq, t.arena, &rec, &err), &err);
+    OK(kap_recording_start(t.replays, &rq, t.arena, &rec, &err), &err);
     const struct kap_replay rep = replayed(&again);
     assert_int_equal(rep.status, KAP_RUN_FAILED);
     assert_non_null(strstr(rep.error.p, "recording 'quiet' is still running"));

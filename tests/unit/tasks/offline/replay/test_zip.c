@@ -101,7 +101,7 @@ TEST_WITH(large_and_empty_members_come_back_from_one_private_file, set_up, drop_
     struct stat st;
     OK(kap_zip_create(path, &z, &err), &err);
     for (size_t i = 0; i < KAP_COUNT(sizes); i++) {
-        OK(kap_zip_member(z, (char[]){ (char)('0' + i), 0 }, &err), &err);
+        OK(kap_zip_begin_member(z, (char[]){ (char)('0' + i), 0 }, &err), &err);
         add_noise(&want, sizes[i]);
         OK(kap_zip_write(z, kap_strn(want.p + want.n - sizes[i], sizes[i]), &err), &err);
         kap_buf_addc(&want, '|');
@@ -156,7 +156,7 @@ TEST_WITH(the_size_of_a_member_is_limited, set_up, drop_test_dir)
     struct kap_zip_writer *z;
     struct kap_error err;
     OK(kap_zip_create(path, &z, &err), &err);
-    OK(kap_zip_member(z, "0", &err), &err);
+    OK(kap_zip_begin_member(z, "0", &err), &err);
     OK(kap_zip_write(z, KAP_STR("ab"), &err), &err);
     assert_int_equal(kap_zip_write(z, kap_strn("", UINT32_MAX - 2), &err), KAP_ELIMIT); /* it is refused unread */
     OK(kap_zip_finish(z, &err), &err);
@@ -171,9 +171,9 @@ TEST_WITH(the_number_of_members_is_limited, set_up, drop_test_dir)
     OK(kap_zip_create(path, &w, &err), &err);
     for (unsigned i = 0; i < UINT16_MAX; i++) {
         snprintf(name, sizeof name, "%u", i);
-        OK(kap_zip_member(w, name, &err), &err);
+        OK(kap_zip_begin_member(w, name, &err), &err);
     }
-    assert_int_equal(kap_zip_member(w, "more", &err), KAP_ELIMIT);
+    assert_int_equal(kap_zip_begin_member(w, "more", &err), KAP_ELIMIT);
     OK(kap_zip_finish(w, &err), &err);
     OK(kap_zip_open(path, &z, &err), &err);
     assert_int_equal(kap_zip_count(z), UINT16_MAX);
@@ -193,7 +193,7 @@ TEST_WITH(a_full_disk_is_an_error_and_leaves_no_second_file, set_up, drop_test_d
         struct kap_zip_writer *z;
         struct kap_error err;
         OK(kap_zip_create(path, &z, &err), &err);
-        OK(kap_zip_member(z, "0", &err), &err);
+        OK(kap_zip_begin_member(z, "0", &err), &err);
         limit_files(room);
         const enum kap_status written = kap_zip_write(z, kap_buf_str(&data), &err), ended = kap_zip_finish(z, &err);
         limit_files(RLIM_INFINITY);

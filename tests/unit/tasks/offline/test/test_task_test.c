@@ -47,7 +47,7 @@ static struct kap_task_test_result try_file(const struct kap_task_test_options *
     struct kap_task_test_result r = { 0 };
     struct kap_error err;
     o.registry = &registry;
-    if (kap_task_test_file(path, &o, &out, &r, &err) != KAP_OK)
+    if (kap_task_test_run_file(path, &o, &out, &r, &err) != KAP_OK)
         kap_buf_addf(&out, "error: %s\n", err.msg);
     const char *at = kap_buf_str(&out).p;
     for (const char *found; (found = strstr(at, folder)); at = found + strlen(folder))
